@@ -208,11 +208,9 @@ fn script(rules: &PortRules) -> String {
     // A deletion makes `nft` wait for the kernel, so a card's first port goes without one.
     lines.push(format!("detach=; [ ! -e ports/$card.port ] || detach='{}'", rules.detach()));
     let or_go_on = if rules.is_needed { "" } else { " 2>/dev/null || true" };
-    if rules.fallback.is_some() {
-        // Inbound rules that fail must not keep the server from its phones. The service notices it.
-        let load = rules.load("$port");
-        lines.push(format!("nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"));
-    }
+    // Inbound rules that fail must not keep the server from its phones. The service notices it.
+    let load = rules.load("$port");
+    lines.push(format!("nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"));
     let load = rules.without_inbound().load("$port");
     lines.push(format!("nft --file - <<END{or_go_on}\n$detach\n{load}END\n"));
     lines.join("\n")

@@ -12,7 +12,7 @@ use std::path::Path;
 use data_encoding::HEXLOWER;
 use engine_protocol::{FORGED_MARK, Isolation};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered, Trunks};
+use log_format::event::{AddressFilter, Filtered, InboundPorts, Mac, PacketsFiltered, Trunks};
 
 use self::fast_path::{Family, number};
 use self::inbound::Additions;
@@ -104,7 +104,7 @@ pub(crate) struct PortRules {
     pub(super) stamp: String,
     text: String,
     /// The same rules without those for inbound ports, for a kernel that refuses these.
-    pub(super) fallback: Option<Box<Self>>,
+    fallback: Option<Box<Self>>,
 }
 
 impl PortRules {
@@ -131,7 +131,7 @@ impl PortRules {
         words.extend(source_words(card, settings));
         words.extend(access_words(settings.mode, access));
         let with = |inbound: Additions, fallback: Option<Box<Self>>| {
-            let received = received_chain(card, settings, access, inbound.judgement);
+            let received = received_chain(card, settings, access, &inbound);
             let received = if table.has_egress { received } else { None };
             let mut hooked = vec![id.name("sent")];
             hooked.extend(received.as_ref().map(|_| id.name("received")));
@@ -155,10 +155,8 @@ impl PortRules {
             }
         };
         let plain = with(Additions::default(), None);
-        if !table.has_egress {
-            return plain;
-        }
-        with(Additions::new(&settings.ports, access), Some(Box::new(plain)))
+        let ports = if table.has_egress { &settings.ports } else { InboundPorts::OPEN };
+        with(Additions::new(ports, access), Some(Box::new(plain)))
     }
 
     /// These rules without those for inbound ports.
@@ -188,10 +186,17 @@ impl PortRules {
 }
 
 /// The chain for what a guest receives; `None` if it would have no rule.
-fn received_chain(card: &Card, settings: &Settings, access: &Access<'_>, last: &[&str]) -> Option<String> {
-    let mut rules = Vec::from_iter(settings.has_no_ipv6(card).then(|| NO_ADVERTISEMENTS.to_owned()));
-    rules.extend(Family::BOTH.map(|family| fast_path::received(family, access)).concat());
-    rules.extend(last.iter().map(|rule| (*rule).to_owned()));
+fn received_chain(
+    card: &Card,
+    settings: &Settings,
+    access: &Access<'_>,
+    inbound: &Additions,
+) -> Option<String> {
+    let callers = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
+    let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
+    rules.extend(inbound.calls);
+    rules.extend(settings.has_no_ipv6(card).then_some(NO_ADVERTISEMENTS));
+    rules.extend(inbound.judgement);
     let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
     (!rules.is_empty()).then(|| format!("chain $ID_received {{\n{hook}\n{}\n}}", rules.join("\n")))
 }
@@ -309,7 +314,9 @@ fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
 }
 
 fn template_lines() -> impl Iterator<Item = &'static str> {
-    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS, inbound::TEMPLATE].into_iter().flat_map(str::lines)
+    [TEMPLATE, trunks::TEMPLATE, trunks::TOLLS, inbound::VISITS, inbound::TEMPLATE]
+        .into_iter()
+        .flat_map(str::lines)
 }
 
 /// Applies each verb to all of these chains.

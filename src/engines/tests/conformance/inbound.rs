@@ -38,7 +38,7 @@ port, tags = map(int, sys.argv[1:])
 words = [0x4500, 33, 0, 0, 0x4011, 0, 0x0a09, 52, 0x0a09, 1]
 words[5] = 0xffff - sum(words)
 card = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
-card.bind(('br9', 0))
+card.bind(('wire', 0))
 header = bytes.fromhex('020000000901 020000000952' + '81000000' * tags + '0800')
 card.send(header + struct.pack('!14H', *words, 40000, port, 13, 0) + b'hello')";
 
@@ -67,7 +67,11 @@ impl<'a> Visitor<'a> {
     }
 
     fn socket(self) -> UdpSocket {
-        patient(self.host.as_user(|| UdpSocket::bind((self.address, 0)).unwrap()))
+        self.socket_at(0)
+    }
+
+    fn socket_at(self, port: u16) -> UdpSocket {
+        patient(self.host.as_user(|| UdpSocket::bind((self.address, port)).unwrap()))
     }
 
     /// Whether a datagram arrives. The server does not answer.
@@ -160,6 +164,10 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
         host.run(&format!("ip address add 10.9.0.{number}/24 dev br9"));
         host.run(&format!("ip address add fd09::{number}/64 dev br9 nodad"));
     }
+    host.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=0");
+    // The kernel takes the first tag out of a frame that it receives, as from a real wire.
+    host.run("ip link add uplink up master br9 type veth peer name wire");
+    host.run("ip link set wire arp off up");
     let everywhere = |number| NETWORKS.map(|network| Visitor::new(&host, network, number));
     everywhere(STRANGER).into_iter().for_each(an_open_server_notes_its_visitors);
     wait_until("two tags are stripped", || arrives_tagged(&host, 161, 2));
@@ -193,8 +201,13 @@ fn an_open_server_notes_its_visitors(stranger: Visitor<'_>) {
     stranger.reaches_tcp(5_060);
     stranger.reaches_udp(162, b"hello");
     exchange(&stranger.socket(), &server_socket(host, 161), SocketAddr::new(stranger.server, 161), b"hello");
-    let peer = stranger.socket();
+    let peer = stranger.socket_at(123);
     exchange(&server_socket(host, 123), &peer, peer.local_addr().unwrap(), b"hello");
+    let peer = stranger.socket();
+    exchange(&server_socket(host, 40_001), &peer, peer.local_addr().unwrap(), b"hello");
+    for start in CALLS {
+        server_socket(host, 4_000).send_to(start, peer.local_addr().unwrap()).unwrap();
+    }
     server_socket(host, 0).send_to(b"\x00\x03\x00\x01file", peer.local_addr().unwrap()).unwrap();
     assert!(stranger.connect(23).is_none());
     let mut noted = visits(host).unwrap().visits;
@@ -218,7 +231,7 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
         stream.is_some()
     });
     let tunnel = server_socket(host, 1_194);
-    let peer = stranger.socket();
+    let peer = stranger.socket_at(1_194);
     exchange(&tunnel, &peer, peer.local_addr().unwrap(), b"hello");
 
     reconfigure(host, SERVER, with_rules(host, false));
@@ -238,6 +251,9 @@ fn only_the_named_reach_a_port(host: &Host, network: &str) {
     let [office, phone, stranger] = [OFFICE, PHONE, STRANGER].map(|last| Visitor::new(host, network, last));
     office.reaches_tcp(22);
     office.reaches_udp(161, &[b'a'; 2_000]);
+    assert!(!office.is_noted(161, true, false), "the server has not answered");
+    exchange(&office.socket(), &server_socket(host, 161), SocketAddr::new(office.server, 161), b"hello");
+    assert!(office.is_noted(161, true, false));
     phone.reaches_tcp(8_089);
     stranger.reaches_tcp(443);
     stranger.reaches_tcp(444);
@@ -270,8 +286,7 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
     let carrier = stranger.socket();
     exchange(&server_socket(host, 4_569), &carrier, carrier.local_addr().unwrap(), CALLS[0]);
     assert!(!stranger.delivers(4_569, b"hello"), "only the port that was asked may answer");
-    host.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=0");
-    let resolver = patient(host.as_user(|| UdpSocket::bind((stranger.address, 53)).unwrap()));
+    let resolver = stranger.socket_at(53);
     exchange(&server_socket(host, 0), &resolver, resolver.local_addr().unwrap(), CALLS[0]);
 }
 

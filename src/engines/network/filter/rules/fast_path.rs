@@ -1,8 +1,8 @@
 //! The first rules of a port, which are all that the packets of a call meet.
 //!
-//! The kernel compares raw fields of up to four bytes without a function call, while a lookup among
-//! ranges costs as much as the rest of the filter. So these rules first compare with a few coarse
-//! prefixes, which cover all private networks.
+//! The kernel compares raw fields of up to four bytes without a function call, and masks those of
+//! exactly four. A lookup among ranges costs as much as the rest of the filter. So these rules
+//! first compare with a few coarse prefixes, which cover all private networks.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -21,7 +21,7 @@ const MAX_COMPARISONS: usize = 6;
 const LOW_PORTS: u16 = 0x3ff;
 /// Tests that the next header of IPv6 is from 1 to 7 or from 16 to 23. That holds for TCP and UDP,
 /// and for neither ICMPv6 nor an extension header.
-const NO_EXTENSION: &str = "@nh,48,8 & 0xe8 == 0 @nh,48,8 != 0";
+const NO_EXTENSION: &str = "@nh,32,32 & 0xe800 == 0 @nh,48,8 != 0";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Family {
@@ -85,7 +85,7 @@ impl Family {
 /// last, since that is the dearest comparison.
 pub(super) fn sent(card: &Card, access: &Access<'_>) -> Vec<String> {
     let high: Vec<_> = access.closed_ports().into_iter().filter(|port| *port > LOW_PORTS).collect();
-    let mut ports = format!("@th,16,16 & {:#x} != 0", !LOW_PORTS);
+    let mut ports = format!("@th,0,32 & {:#x} != 0", !LOW_PORTS);
     if high.len() <= MAX_COMPARISONS {
         ports.extend(high.iter().map(|port| format!(" @th,16,16 != {port}")));
     } else {

@@ -1,5 +1,5 @@
-//! The rules for what reaches a guest, from `inbound.nft`. docs/internals/inbound.md gives the
-//! reasons.
+//! The rules for what reaches a guest, from `inbound.nft`, and those that note its visitors, from
+//! `visits.nft`. docs/internals/inbound.md gives the reasons.
 
 use std::net::IpAddr;
 
@@ -12,6 +12,7 @@ use super::{list, timed};
 use crate::network::filter::access::Access;
 
 pub(super) const TEMPLATE: &str = include_str!("../inbound.nft");
+pub(super) const VISITS: &str = include_str!("../visits.nft");
 
 /// The most visitors of a card and a family that the guest has answered.
 pub(in crate::network::filter) const MAX_SERVED: usize = 1_536;
@@ -40,19 +41,39 @@ const SIP_REQUESTS: [&str; 14] = [
     "ACK ", "BYE ", "CANC", "INFO", "INVI", "MESS", "NOTI", "OPTI", "PRAC", "PUBL", "REFE", "REGI", "SUBS",
     "UPDA",
 ];
+/// How the other datagrams of a call begin (RFC 7983): RTP and RTCP, STUN, ZRTP, DTLS, and the
+/// first 256 packets of T.38, each with the length of its data.
+const CALL_STARTS: [&str; 5] = [
+    "@th,64,8 & 0xc0 == 0x80",
+    "@th,96,32 0x2112a442",
+    "@th,96,32 0x5a525450",
+    "@th,64,8 20-25 @th,72,8 0xfe",
+    "@th,64,8 0 @th,80,8 != 0",
+];
 
-/// The first rules for what a guest sends. RTP between usual ports fails the first comparison of
-/// each, which takes no function call.
-const NOTES: &str = "@th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
-@th,0,16 & 0xe000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
-@th,104,8 & 0x12 == 0x12 meta l4proto tcp jump $ID_accepted";
+/// The first rules for what a guest sends: a datagram unlike RTP, one from a port below 8,192, and
+/// a SYN-ACK. Other RTP fails the first comparison of each, which takes no function call.
+const NOTES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
+@th,0,32 & 0xe0000000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
+@th,96,32 & 0x0e170000 == 0x120000 meta l4proto tcp jump $ID_accepted";
 /// The same for a datagram that only begins like RTP, as a question for a name server may.
 const LATE_NOTES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
-/// The last rules for what a guest receives. The first is all that RTP to a usual port meets.
-const JUDGEMENT: [&str; 2] =
-    ["@th,64,8 & 0xc0 == 0x80 @th,16,16 & 0xe000 != 0 meta l4proto udp accept", "goto $ID_inbound"];
+/// What a guest with rules sends is an answer if it has just been asked.
+const IF_ASKED: &str = "ip daddr . udp dport . udp sport @$ID_asked4 goto $ID_visit
+ip6 daddr . udp dport . udp sport @$ID_asked6 goto $ID_visit";
+/// Without rules nothing sees the question, so a datagram from the port of a service stands for an
+/// answer. Linux gives clients the ports from 32,768, among which WireGuard has its own.
+const IF_FROM_SERVICE: &str = "udp sport { 0-32767, 51820 } udp dport >= 1024 jump $ID_unless_call
+udp sport < 32768 udp dport >= 32768 return";
+/// The rules that pass RTP to a port from 8,192, in IPv4 and IPv6, again without a function call.
+const RTP: [&str; 2] = [
+    "@nh,72,8 17 @nh,0,8 0x45 @th,64,32 & 0xc0000000 == 0x80000000 @th,0,32 & 0xe000 != 0 accept",
+    "@nh,48,8 17 @nh,0,32 & 0xf0000000 == 0x60000000 @th,64,32 & 0xc0000000 == 0x80000000 \
+     @th,0,32 & 0xe000 != 0 accept",
+];
 
-/// What inbound rules add to the filter of a port. The default adds nothing.
+/// What the record of visitors, and inbound rules, add to the filter of a port. The default adds
+/// nothing.
 #[derive(Default)]
 pub(super) struct Additions {
     /// Their sets and chains.
@@ -60,30 +81,51 @@ pub(super) struct Additions {
     /// The rules before the fast path of the chain `sent`, and those after it.
     pub(super) notes: &'static str,
     pub(super) late_notes: &'static str,
-    /// The last rules of the chain `received`.
-    pub(super) judgement: &'static [&'static str],
+    /// The fast path of the chain `received`, and its last rule.
+    pub(super) calls: &'static [&'static str],
+    pub(super) judgement: Option<&'static str>,
 }
 
 impl Additions {
-    /// A server without rules gets them too, since they also note its visitors.
+    /// Without rules nothing is added to what the guest receives, which spares its calls a hook.
     pub(super) fn new(ports: &InboundPorts, access: &Access<'_>) -> Self {
-        let start = |text: &str| format!("0x{}", HEXLOWER.encode(text.as_bytes()));
-        let starts = SIP_REQUESTS.into_iter().chain([SIP_RESPONSE]).map(start);
-        let mut rules = Vec::from_iter(ports.rules.iter().flat_map(lines_of));
-        if ports.closes_others {
-            rules.push("goto $ID_bar".to_owned());
-        }
-        let phones = Vec::from_iter(access.phones.iter().copied().map(IpNet::from));
-        let declarations = TEMPLATE
-            .replace("$PORT_RULES", &rules.join("\n"))
-            .replace("$PHONES", &admitting("", &phones).join("\n"))
+        let mut added = Self { notes: NOTES, late_notes: LATE_NOTES, ..Self::default() };
+        let template = if ports == InboundPorts::OPEN {
+            VISITS.replace("$IF_ANSWER", IF_FROM_SERVICE)
+        } else {
+            added.calls = &RTP;
+            added.judgement = Some("goto $ID_inbound");
+            VISITS.replace("$IF_ANSWER", IF_ASKED) + &judging(ports, access.phones)
+        };
+        added.declarations = template
+            .replace("$ACCEPT_CALLS", &for_calls("accept"))
+            .replace("$RETURN_CALLS", &for_calls("return"))
             .replace("$SIP_PORTS", &list(&access.sip_ports).unwrap_or_default())
-            .replace("$SIP_STARTS", &list(starts).unwrap_or_default())
-            .replace("$SIP_RESPONSE", &start(SIP_RESPONSE))
-            .replace("$NO_CALL_PORTS", NO_CALL_PORTS)
-            .replace("$IF_HIDDEN", if ports == InboundPorts::OPEN { "accept" } else { "drop" });
-        Self { declarations, notes: NOTES, late_notes: LATE_NOTES, judgement: &JUDGEMENT }
+            .replace("$SIP_RESPONSE", &raw_text(SIP_RESPONSE))
+            .replace("$NO_CALL_PORTS", NO_CALL_PORTS);
+        added
     }
+}
+
+/// The sets and chains that judge what a guest receives.
+fn judging(ports: &InboundPorts, phones: &[IpAddr]) -> String {
+    let mut rules = Vec::from_iter(ports.rules.iter().flat_map(lines_of));
+    if ports.closes_others {
+        rules.push("goto $ID_bar".to_owned());
+    }
+    let phones = Vec::from_iter(phones.iter().copied().map(IpNet::from));
+    TEMPLATE.replace("$PORT_RULES", &rules.join("\n")).replace("$PHONES", &admitting("", &phones).join("\n"))
+}
+
+/// The rules that give the datagrams of a call this verdict.
+fn for_calls(verdict: &str) -> String {
+    let sip = list(SIP_REQUESTS.into_iter().chain([SIP_RESPONSE]).map(raw_text)).unwrap_or_default();
+    let others = CALL_STARTS.map(|start| format!("{start} {verdict}")).join("\n");
+    format!("{others}\n@th,64,32 {sip} {verdict}")
+}
+
+fn raw_text(text: &str) -> String {
+    format!("0x{}", HEXLOWER.encode(text.as_bytes()))
 }
 
 /// The words of the template that are the same for all servers.
