@@ -31,6 +31,7 @@ impl Lab {
         let [host, outside] = [(); 2].map(|()| Host::new(StoreKind::Btrfs));
         host.run(&format!("ip link add wan up type veth peer name wan netns {}", outside.keeper_id()));
         outside.run("ip link set wan up");
+        outside.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=53");
         for (machine, end) in [(&host, 1), (&outside, 2), (&outside, 3)] {
             for network in ["198.51.100.", "192.168.7."] {
                 machine.run(&format!("ip address add {network}{end}/24 dev wan"));

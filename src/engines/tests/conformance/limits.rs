@@ -113,7 +113,7 @@ fn a_container_uses_up_neither_the_signals_nor_the_keys_of_another() {
     // A container inherits this limit. Inotify and message queues are counted like signals, but
     // their limits cannot be lowered for one service.
     host.run(&format!("prlimit --pid {} --sigpending=100", host.service_id()));
-    let queue = "sleep 999 <&- >&- 2>&- & kill -STOP $!
+    let queue = "sleep 999 <&- >&- 2>&- & while [ -L /proc/$!/fd/2 ]; do :; done; kill -STOP $!
         until grep -q stopped /proc/$!/status; do :; done
         for _ in $(seq 150); do kill -40 $!; done; sed -n 's|^SigQ:.||p' /proc/$!/status | cut -d/ -f1";
     let perl = "cp /usr/bin/perl bin/perl; umask 022; chmod a+rx bin/perl
