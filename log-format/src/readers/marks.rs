@@ -258,8 +258,8 @@ const FOR_VIEWERS: &[&str] = &[
     "VpsNetwork.bridge",
 ];
 
-/// What a reader could use elsewhere.
-const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file"];
+/// What a reader could use elsewhere. A check's command line may hold a password.
+const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file", "ServiceCheck.Command"];
 
 /// Old events hold these in clear.
 const SECRET_URLS: &[&str] = &["FeedSubscribed.url", "SettingChange.Webhook", "UrlSealed.shortened"];
