@@ -10,21 +10,23 @@
 //! | `file` | the body, if that is no JSON: see `file_named` |
 //! | `before` | what the request needs: `[method, path, body]`, or a name in `Scene::arrange` |
 //! | `caller` | `user` or `stranger`, in place of the command line |
+//! | `if_match` | that header, if the route demands it |
 //! | `writes_nothing` | why the good request leaves no event |
 //! | `refused` | the code of the good request's refusal, if it cannot succeed here |
 //!
 //! A text such as `<</items/0/id>>` stands for that part of the last answer in `before`.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use engine_protocol::Manifest;
 use http::{Method, StatusCode};
-use log_format::event::{AlertsRaised, StoreKind};
+use log_format::event::{AlertsRaised, BridgeState, JobKind, StoreKind};
 use log_format::ids::{PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, FoundCopy, RemoteReport, totp_step};
+use projections::decide::{CommandBody, ComputeCommand, FoundCopy, Job, RemoteReport, Report, totp_step};
 use serde_json::{Map, Value, json};
 
-use super::failover::{A, Site};
+use super::failover::{A, B, Site};
 use super::host::{Answer, Client};
 use super::remotes::{SECRET_HASH, archive, manifest_of};
 use super::whole::changes_since;
@@ -123,7 +125,10 @@ impl Route<'_> {
 
     async fn send(&self, scene: &Scene, members: &Value) -> Answer {
         let path = self.row["path"].as_str().unwrap_or(self.path);
-        let client = scene.caller.clone().with("content-type", self.media_type);
+        let mut client = scene.caller.clone().with("content-type", self.media_type);
+        if let Some(tag) = self.row["if_match"].as_str() {
+            client = client.with("if-match", tag);
+        }
         match self.row["file"].as_str() {
             Some(name) => {
                 let path = format!("{path}?{}", query_text(members));
@@ -172,13 +177,29 @@ impl Scene {
             }
         };
         let client = self.caller.clone().with("content-type", media_type);
-        let answer = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body).await;
+        let sent = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body);
+        let answer = self.taking_snapshots(sent).await;
         if !answer.status.is_success() {
             return Err(format!("{step} got {}", answer.body));
         }
         self.last_answer = serde_json::from_str(&answer.body).unwrap_or_default();
         self.site.work();
         Ok(())
+    }
+
+    /// An import answers only once its snapshot is taken.
+    async fn taking_snapshots(&self, sent: impl Future<Output = Answer>) -> Answer {
+        let is_snapshot = |job: &Job| matches!(job.work, JobKind::Snapshot { .. });
+        let mut sent = pin!(sent);
+        loop {
+            if let Ok(answer) = tokio::time::timeout(Duration::from_millis(20), &mut sent).await {
+                return answer;
+            }
+            let is_wanted = self.site.host.world.views().compute.open_jobs().any(is_snapshot);
+            if is_wanted {
+                self.site.work();
+            }
+        }
     }
 
     /// Brings about what no request can.
@@ -203,6 +224,12 @@ impl Scene {
                 world.advance(Duration::from_secs(30));
                 let code = totp::code(&seed, totp_step(world.now())).unwrap();
                 self.last_answer = json!({ "secret": offer["secret"], "code": code });
+            }
+            "the hosts make the bridge of inner" => {
+                let network = world.views().compute.network("inner").unwrap().clone();
+                for host in [A, B] {
+                    self.site.report(host, Report::Bridges(vec![(network.clone(), BridgeState::Own)]));
+                }
             }
             "main sends a server" => self.receive_server(),
             "offsite takes bare over" => {
