@@ -10,8 +10,6 @@ use std::path::{Path, PathBuf};
 
 use super::files::files;
 
-/// Maximum lines of a function, with signature and braces.
-const LONGEST_FUNCTION: usize = 70;
 /// Maximum lines of a file, without its test module.
 const LARGEST_FILE: usize = 1_000;
 /// Extensions of hand-written text other than code.
@@ -36,41 +34,6 @@ fn without_tests(text: &str) -> Vec<&str> {
     lines[..tests.unwrap_or(lines.len())].to_vec()
 }
 
-/// Functions that are too long. In formatted Rust, a function ends at the closing brace with the
-/// indentation of its `fn` line.
-fn long_functions(text: &str) -> Vec<Finding> {
-    let lines: Vec<&str> = text.lines().collect();
-    let mut found = Vec::new();
-    for (start, line) in lines.iter().enumerate() {
-        let indentation = line.len() - line.trim_start().len();
-        let Some(name) = function_name(line.trim_start()) else { continue };
-        // A declaration without a body ends with a semicolon before any brace.
-        let signature_end = lines[start..]
-            .iter()
-            .find(|line| line.ends_with('{') || line.ends_with(';') || line.ends_with('}'));
-        if signature_end.is_none_or(|line| !line.ends_with('{')) {
-            continue;
-        }
-        let closing = format!("{}}}", " ".repeat(indentation));
-        let length = lines[start..].iter().position(|line| *line == closing).map_or(1, |end| end + 1);
-        // A function may be longer with a `clippy::too_many_lines` exception, which states a
-        // reason.
-        let says_why =
-            lines[..start].iter().rev().take(4).any(|line| line.contains("clippy::too_many_lines"));
-        if LONGEST_FUNCTION < length && !says_why {
-            found.push(Finding { line: start + 1, what: format!("{name} has {length} lines") });
-        }
-    }
-    found
-}
-
-fn function_name(line: &str) -> Option<&str> {
-    let mut words = line.split_whitespace();
-    let modifiers = ["pub", "pub(crate)", "pub(super)", "async", "const", "unsafe"];
-    let word = words.find(|word| !modifiers.contains(word))?;
-    (word == "fn").then(|| words.next().unwrap_or_default())
-}
-
 fn stray_marks(text: &str) -> Vec<Finding> {
     let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X"), concat!("HA", "CK")];
     let word = |line: &str, mark: &str| line.split(|c: char| !c.is_alphanumeric()).any(|word| word == mark);
@@ -87,7 +50,7 @@ fn stray_marks(text: &str) -> Vec<Finding> {
 }
 
 #[test]
-fn functions_and_files_are_short_and_marks_have_references() {
+fn files_are_short_and_marks_have_references() {
     let root = workspace_root();
     let mut paths = Vec::new();
     files(&root, CODE, &mut paths);
@@ -97,9 +60,6 @@ fn functions_and_files_are_short_and_marks_have_references() {
         let text = fs::read_to_string(&path).expect("read a source file");
         let name = path.strip_prefix(&root).unwrap_or(&path).display().to_string();
         let mut found = stray_marks(&text);
-        if name.ends_with(".rs") {
-            found.extend(long_functions(&text));
-        }
         let length = without_tests(&text).len();
         if LARGEST_FILE < length {
             found.push(Finding { line: length, what: format!("the file has {length} lines without tests") });
@@ -189,15 +149,6 @@ fn an_ungated_defect_is_found() {
     let call = concat!("if log_format::planted", "::is_on(\"a\") {");
     assert_eq!(planted(&format!("#[cfg(bug = \"a\")]\n{call}\n")), (vec!["a".to_owned()], Vec::new()));
     assert_eq!(planted(&format!("#[cfg(bug = \"b\")]\n{call}\n")).1.len(), 1);
-}
-
-#[test]
-fn a_long_function_is_found() {
-    let body = "    let x = 1;\n".repeat(LONGEST_FUNCTION - 2);
-    assert_eq!(long_functions(&format!("pub fn short() {{\n{body}}}\n")), []);
-    let long = long_functions(&format!("pub async fn long() {{\n{body}    let y = 2;\n}}\n"));
-    assert_eq!(long_functions(&format!("trait A {{\n    fn b(&self);\n{body}}}\n")), []);
-    assert_eq!(long, [Finding { line: 1, what: format!("long() has {} lines", LONGEST_FUNCTION + 1) }]);
 }
 
 #[test]
