@@ -90,6 +90,7 @@ fn reports() -> Vec<Report> {
         Report::Fraud(VPS),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
         Report::PublicAddresses(Vec::new(), None),
+        super::encryption::sending(TWO, Some(Lane::Odd)),
     ]
 }
 
@@ -445,7 +446,7 @@ fn move_batch() -> ComputeCommand {
     ComputeCommand::Batch(BatchCommand::Order(work, vec![VPS]))
 }
 
-fn further_routing_commands() -> [ComputeCommand; 7] {
+fn further_routing_commands() -> [ComputeCommand; 6] {
     let ports = projections::decide::PortsChange {
         open: vec![(Protocol::Tcp, PortRange::single(22))],
         from: vec![log_format::event::OpenTo::Phones],
@@ -463,7 +464,6 @@ fn further_routing_commands() -> [ComputeCommand; 7] {
             encrypt: Some(Encrypt::Always),
             rotates: true,
         }),
-        ComputeCommand::Report(super::encryption::sending(TWO, Some(Lane::Odd))),
     ]
 }
 
