@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::Context;
 use api_types::access::{Problem, ProblemCode};
@@ -13,6 +14,8 @@ use crate::{Answer, Failure, Host, output, print};
 
 /// How often a change is tried while others change the same thing.
 const MAX_DRAFTS: u32 = 64;
+/// The leader counts the other change before it is committed, and so before any host shows it.
+const PAUSE_BETWEEN_DRAFTS: Duration = Duration::from_millis(100);
 
 /// Whether the command was given `--confirm`.
 static IS_CONFIRMED: AtomicBool = AtomicBool::new(false);
@@ -108,6 +111,7 @@ pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
         if answer.status != 412 || left == 0 {
             return read_change(answer);
         }
+        std::thread::sleep(PAUSE_BETWEEN_DRAFTS);
     }
 }
 
