@@ -8,6 +8,9 @@ use thiserror::Error;
 
 use super::api_tokens::MAX_API_TOKENS;
 
+/// No client sees this code, so the API's document leaves it out.
+const UNPROBED_CODE: &str = "address_unprobed";
+
 /// A refusal by the rules of access.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Refused {
@@ -117,7 +120,7 @@ impl Refused {
             Self::LinkVoid => "link_void",
             Self::Conflict(code, _) => code,
             Self::NoMailServer => "no_mail_server",
-            Self::Unprobed(_) => "address_unprobed",
+            Self::Unprobed(_) => UNPROBED_CODE,
         }
     }
 

@@ -91,7 +91,9 @@ fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
 fn a_rollback_that_is_fetching_its_data_waits_too() {
     for is_cancelled in [true, false] {
         let mut cluster = running();
-        cluster.complete(ComputeCommand::Replicate(cluster.pbx));
+        cluster.world.pass(60);
+        cluster.run("geo");
+        assert_eq!(cluster.state().replicas(cluster.vps("pbx")).count(), 2);
         let point = cluster.state().replicas(cluster.vps("pbx")).next().unwrap().id;
         let place = cluster.vps("pbx").place.clone();
         cluster.report(ONE, Report::Lost { vps: cluster.pbx, pool: place.pool, points: vec![point] });
