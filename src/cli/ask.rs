@@ -1,5 +1,7 @@
 //! Requests to a host's API, with the types of `api-types`. An error becomes the right failure.
 
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between drafts")]
+
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -61,7 +61,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
         EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
-            Err(invalid(format!("a lease of {millis} ms is longer than a day")))
+            too_long(*millis)
         }
         EngineRequest::Lease { renewed, .. } | EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => {
             renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
@@ -102,6 +102,10 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::IsUnchanged(..)
         | EngineRequest::DropSnapshot { .. } => Ok(()),
     }
+}
+
+fn too_long(millis: u64) -> Result<(), Problem> {
+    Err(invalid(format!("a lease of {millis} ms is longer than a day")))
 }
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {

@@ -71,10 +71,7 @@ impl Service {
             EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
             EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
-            EngineRequest::Measure { vps, pool, point } => {
-                let measure = || self.full_stream_bytes(vps, &pool, point, context);
-                background::run(Priority::Background, measure).map(EngineResponse::Bytes)
-            }
+            EngineRequest::Measure { vps, pool, point } => self.measure_point(vps, &pool, point, context),
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(survey),
@@ -114,6 +111,17 @@ impl Service {
             EngineRequest::Shared(request) => self.execute_shared_request(request, context),
             EngineRequest::DropVolume(fence, pool) => self.drop_volume(fence, &pool, context).map(done),
         }
+    }
+
+    fn measure_point(
+        &self,
+        vps: VpsId,
+        pool: &str,
+        point: PointId,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        let measure = || self.full_stream_bytes(vps, pool, point, context);
+        background::run(Priority::Background, measure).map(EngineResponse::Bytes)
     }
 
     fn bytes_for_quota(&self, vps: VpsId, context: &CallContext) -> Result<EngineResponse, Problem> {

@@ -53,13 +53,7 @@ pub(super) fn events() -> Vec<Event> {
         CallHabitsLearned { subject: subject(), habits }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { vps: subject().id, profile: restricted }.into(),
-        RecordCarried {
-            part: 0,
-            host_name: "host1".to_owned(),
-            is_of_present_customers: true,
-            bytes: vec![1, 2],
-        }
-        .into(),
+        carried_record(),
     ];
     let purges = PurgeCause::ALL.map(|cause| VpsPurged { subject: subject(), cause }.into());
     let outages = OutageCause::ALL.map(|cause| {
@@ -92,6 +86,11 @@ pub(super) fn inbound_ports() -> Vec<Event> {
     let options = vec![VpsOption::Ports(InboundPorts { rules, closes_others: true })];
     let closed = VpsSpec { options, ..profile(BackupExclusion::Never) };
     vec![ServerRemembered { vps: subject().id, profile: closed }.into()]
+}
+
+fn carried_record() -> Event {
+    RecordCarried { part: 0, host_name: "host1".to_owned(), is_of_present_customers: true, bytes: vec![1, 2] }
+        .into()
 }
 
 fn updates() -> Vec<Event> {
