@@ -183,6 +183,8 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
 fn a_backup_of_the_state_has_the_rules() {
     let mut cluster = Cluster::new();
     let rules = cluster.change_ports(close(23, 23, &[]));
-    let grants = Vec::from_iter(cluster.state().grants().iter().map(log_format::render::event_text));
-    assert!(grants.iter().any(|text| text.contains(&rules)), "{grants:?}");
+    let grants = cluster.state().grants();
+    let [Event::Compute(grant)] = grants.as_slice() else { panic!("not one grant") };
+    let ComputeEvent::ServerRemembered(remembered) = &**grant else { panic!("{grant:?}") };
+    assert_eq!(remembered.profile.ports().to_string(), rules);
 }
