@@ -61,8 +61,7 @@ const CHAT: &str = "https://chat.example.net/hooks/T0KEN";
 const SHORTENED: &str = "https://chat.example.net/...";
 
 async fn set_webhook(host: &Host, url: &str) -> Answer {
-    let patch = json!({ "webhook": url }).to_string();
-    host.local().send(Method::PATCH, "/api/v1/settings/firewall", &patch).await
+    host.local().patch("/api/v1/settings/firewall", &json!({ "webhook": url })).await
 }
 
 fn keys(host: &Host) -> BTreeSet<SecretId> {

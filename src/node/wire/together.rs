@@ -30,8 +30,9 @@ fn part(message: &proto::Part) -> Result<Part, WireError> {
     if command.has_together() {
         return Err(WireError::Field("part"));
     }
+    let expected_version = command.get_expected_version();
     let body = command.body.ok_or(WireError::Field("part"))?;
-    let (body, _) = decode_body(body, 0)?;
+    let (body, _) = decode_body(body, expected_version)?;
     Ok(Part { member: message.get_member().to_owned(), body })
 }
 
@@ -46,7 +47,9 @@ mod tests {
     fn parts_arrive_as_they_were_sent_unless_they_have_parts() {
         let created = CommandBody::account(PartitionCreated { partition: "acme".to_owned() });
         let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking(150));
-        let parts = vec![Part::from(created), Part { member: "server".to_owned(), body: overbooking }];
+        let settings = CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() };
+        let server = Part { member: "server".to_owned(), body: overbooking };
+        let parts = vec![Part::from(created), server, Part::from(settings)];
         let arrived = command(&message(&parts, &Actor::System)).unwrap();
         assert_eq!(arrived, CommandBody::Together(parts));
         assert!(command(&message(&[Part::from(arrived)], &Actor::System)).is_err());
