@@ -12,6 +12,7 @@ use log_format::event::{
 use crate::address::{canonical, canonical_network, shown, special_within};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::kept::KeptCustomer;
 use crate::decide::compute::state::partition_lists::{NO_LISTS, PartitionEntry, PartitionLists, Unblock};
 use crate::decide::precedence::verdict;
 use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
@@ -74,23 +75,22 @@ impl Rules<'_> {
         }
     }
 
-    /// The unblocks that a returning customer had, if their addresses are still under the blocks
-    /// that he has lifted. A block that outlasts the unblock has come since.
-    pub(super) fn unblock_again(&self, partition: &str, former: &PartitionLists) -> Vec<Event> {
+    /// The unblocks that a returning customer had, if their addresses are still blocked, and by no
+    /// block that has begun since his removal.
+    pub(super) fn unblock_again(&self, partition: &str, customer: &KeptCustomer) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
-        let still_applies = |(source, unblock): &(IpAddr, Unblock)| {
-            let whole = self.model.held(*source, None, now).block.map(|block| block.until);
-            let ports = blocks.port_blocks(*source, now).map(|(_, block)| block.until);
-            match ports.chain(whole).max() {
-                Some(end) => end <= unblock.until,
-                None => blocks.at_systems(*source, now).any(|block| block.until <= unblock.until),
-            }
+        let still_applies = |(source, _): &(IpAddr, Unblock)| {
+            let around = blocks.around(*source).map(|(_, block)| block);
+            let all = blocks.blocks(*source).iter().chain(around).chain(blocks.at_systems(*source, now));
+            let live = all.filter(|block| block.is_live(now));
+            let last_start = live.map(|block| block.until.before(block.detail.length)).max();
+            last_start.is_some_and(|start| start <= customer.removed_at)
         };
         let event = |(source, unblock): (IpAddr, Unblock)| {
             Event::from(PartitionUnblocked { partition: partition.to_owned(), source, until: unblock.until })
         };
-        former.unblocks(now).filter(still_applies).map(event).collect()
+        customer.lists().unblocks(now).filter(still_applies).map(event).collect()
     }
 
     fn unblock_one(&self, partition: &str, source: IpAddr) -> Decided {

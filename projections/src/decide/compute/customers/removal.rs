@@ -155,7 +155,7 @@ impl<'a> Rules<'a> {
             let running = customer.servers.iter().filter(|(_, ran)| **ran).map(|(id, _)| *id).collect();
             PartitionSuspended { partition: partition.clone(), reason, running, is_removed: false }.into()
         });
-        let unblocked = self.unblock_again(&partition, customer.lists());
+        let unblocked = self.unblock_again(&partition, customer);
         let undeleted = PartitionUndeleted { partition, removed_at, is_complete: false }.into();
         Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
     }
