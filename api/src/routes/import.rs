@@ -1,9 +1,9 @@
 //! Lists imported from a file and exported as one.
 //!
 //! An import reads and checks the whole file before it writes anything; a host reads one at a time.
-//! Its changes are one command if a log entry holds them, and else batches, each a command with its
-//! own id. An import that is repeated with the same `Idempotency-Key` takes effect once; with
-//! another key it leaves existing entries as they are.
+//! Entries go into the log in batches, each a command with the id of its place in the file. So an
+//! import that is repeated with the same `Idempotency-Key` takes effect once; with another key it
+//! leaves existing entries as they are.
 
 mod file;
 
@@ -81,25 +81,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     }
     call.set_body_hash(hash);
     let write = call.write()?;
-    answer.log_index = match answer.new + answer.changed <= MAX_LISTED {
-        true => write_at_once(&app, &write, &file).await?,
-        false => write_in_batches(&app, &write, &file).await?,
-    };
+    answer.log_index = write_in_batches(&app, &write, &file).await?;
     respond::json(StatusCode::OK, &answer)
-}
-
-/// Returns the index of the log entry, if anything has changed.
-async fn write_at_once(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
-    let mut items = Vec::new();
-    for batch in file.entries.chunks(MAX_LISTED) {
-        items.extend(changed_items(app, file.list, batch));
-        tokio::task::yield_now().await;
-    }
-    if items.is_empty() {
-        return Ok(None);
-    }
-    let command = CommandBody::ListNetworks { list: file.list, items };
-    Ok(Some(write.submit(&app.ports, command).await?.get()))
 }
 
 /// Only a lost leader or another request's change can stop a later batch. The error then says how
