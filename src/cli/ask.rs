@@ -1,10 +1,7 @@
 //! Requests to a host's API, with the types of `api-types`. An error becomes the right failure.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between drafts")]
-
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::Context;
 use api_types::access::{Problem, ProblemCode};
@@ -16,8 +13,6 @@ use crate::{Answer, Failure, Host, output, print};
 
 /// How often a change is tried while others change the same thing.
 const MAX_DRAFTS: u32 = 64;
-/// The leader counts the other change before it is committed, and so before any host shows it.
-const PAUSE_BETWEEN_DRAFTS: Duration = Duration::from_millis(100);
 
 /// Whether the command was given `--confirm`.
 static IS_CONFIRMED: AtomicBool = AtomicBool::new(false);
@@ -113,7 +108,6 @@ pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
         if answer.status != 412 || left == 0 {
             return read_change(answer);
         }
-        std::thread::sleep(PAUSE_BETWEEN_DRAFTS);
     }
 }
 
