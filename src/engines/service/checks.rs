@@ -60,12 +60,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
-        EngineRequest::Lease { millis, .. } if Duration::from_millis(*millis) > MAX_LEASE => {
-            too_long(*millis)
-        }
-        EngineRequest::Lease { renewed, .. } | EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => {
-            renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
-        }
+        EngineRequest::Lease { millis, renewed, .. } => check_lease(*millis).and(check_renewed(renewed)),
+        EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_renewed(renewed),
         EngineRequest::Counters(servers) if servers.len() > MAX_QUESTIONS => {
             Err(invalid(format!("a host asks about at most {MAX_QUESTIONS} servers at once")))
         }
@@ -104,8 +100,15 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     }
 }
 
-fn too_long(millis: u64) -> Result<(), Problem> {
-    Err(invalid(format!("a lease of {millis} ms is longer than a day")))
+fn check_lease(millis: u64) -> Result<(), Problem> {
+    if Duration::from_millis(millis) > MAX_LEASE {
+        return Err(invalid(format!("a lease of {millis} ms is longer than a day")));
+    }
+    Ok(())
+}
+
+fn check_renewed<Server>(renewed: &[(Server, u32)]) -> Result<(), Problem> {
+    renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
 }
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
