@@ -3,8 +3,8 @@
 
     tests/faults/encryption.py --palisade target/release/palisade
 
-Needs root. The lab `encrypted` runs under Debian's kernel, in an emulated machine. Before it, the lab `lacking` runs
-under this machine's kernel, if that has no WireGuard. docs/internals/testing/networks.md describes the checks.
+Needs root. The labs `ipv4` and `ipv6` run under Debian's kernel, in an emulated machine. Before them, the lab `lacking`
+runs under this machine's kernel, if that has no WireGuard. docs/internals/testing/networks.md describes the checks.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
@@ -19,7 +19,10 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from checks import Checks, expect
@@ -30,21 +33,25 @@ from rack import (
     Failure,
     Host,
     Rack,
+    Row,
     SetupError,
+    command_of,
     exit_on_signals,
     inside,
     run,
     wait,
 )
-from span import MTU, Place, echoes
+from span import Place, echoes
 
 # Once the range of the relays for 6to4: it is public, and no machine has it.
-PUBLIC = "192.88.99."
+PUBLIC, PUBLIC6 = "192.88.99.", "2002:c058:6300::"
 LANE_PORTS = (4787, 4788)
 VOICE = b"Nothing of this call may be seen on the wire. "
 EXPEDITED, ALL_FRAMES, PACKETS_A_SECOND = 46, 3, 25
-# On the wire, an encrypted packet of the call has this many bytes, and no other packet has.
-RTP_BYTES, ENCRYPTED_BYTES = 172, 316
+# Encrypted, a packet of the call has this many bytes of UDP, and no other packet has.
+RTP_BYTES, ENCRYPTED_BYTES = 172, 296
+GUEST_PORT = "veth012345"
+CLOSED_PORTS = f"udp dport {LANE_PORTS[0]}-{LANE_PORTS[1]}"
 
 
 class PublicHost(Host):
@@ -59,6 +66,111 @@ class PublicHost(Host):
             address add {self.address}/24 dev eth0
             route add default via {GATEWAY} dev eth0 onlink""")
         self.run("sysctl", "net.ipv4.conf.all.rp_filter=1")
+
+
+class PublicHost6(Host):
+    def __init__(self, program: Path, folder: Path, number: int) -> None:
+        super().__init__(program, folder, number)
+        self.address = f"{PUBLIC6}{number}"
+
+    def make_bridge(self) -> None:
+        self.run("ip", "-batch", "-", given=f"link set eth0 up\naddress add {self.address}/64 dev eth0 nodad")
+
+
+class Pair:
+    """Two hosts with only their engine services, since whole ones are too slow where the processor is emulated.
+
+    This class stands in for the log: it tells each service what the other has reported, as `plan/routing.rs` does."""
+
+    def __init__(self, rack: Rack, kind: type[Host]) -> None:
+        rack.add_switch()
+        rack.hosts = self.hosts = [kind(rack.program, rack.folder, number) for number in (1, 2)]
+        self.encrypts, self.generation = False, 0
+        self.seen: dict[int, Row] = {host.number: {"keys": [], "tunnels": []} for host in self.hosts}
+        self.silent: set[int] = set()
+        for host in self.hosts:
+            host.folder.mkdir()
+            host.boot()
+            host.start("engines")
+        self.places = [self.add_guest(rack, host) for host in self.hosts]
+
+    def add_guest(self, rack: Rack, host: Host) -> Place:
+        """A network namespace on a bridge like those that the service makes."""
+        guest = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
+        rack.callback(guest.communicate)
+        wait("the guest has its namespace", lambda: command_of(guest.pid)[:1] == ["cat"])
+        address = f"10.1.0.1{host.number}"
+        host.run("ip", "-batch", "-", given="link add pal-inside type bridge\nlink set pal-inside alias made-by-palisade up")
+        self.report(host)
+        mtu = json.loads(host.run("ip", "-json", "link", "show", "pal-inside"))[0]["mtu"]
+        with inside(guest.pid):
+            run("ip", "-batch", "-", given=f"""link add eth0 mtu {mtu} up type veth peer name {GUEST_PORT} mtu {mtu} netns {host.init}
+                address add {address}/24 dev eth0""")
+        host.run("ip", "link", "set", GUEST_PORT, "master", "pal-inside", "up")
+        return Place(guest.pid, address)
+
+    def lane_of(self, number: int) -> str | None:
+        return next((end["lane"] for end in self.seen[number]["tunnels"]), None)
+
+    def generations(self) -> set[int]:
+        return {key["generation"] for seen in self.seen.values() for key in seen["keys"]}
+
+    def report(self, host: Host) -> None:
+        other = 3 - host.number
+        network = {"bridge": "pal-inside", "tunnel": 1, "range": "10.1.0.0/24", "is_routed": False, "servers": []}
+        routing: Row = {"host": host.number, "host_name": host.name, "peers": [(own.number, own.address) for own in self.hosts],
+                        "networks": [network], "masqueraded": [], "forwarded": [], "claims": [], "hooks": []}
+        if self.encrypts:
+            peer = {"host": other, "keys": self.seen[other]["keys"], "lane": self.lane_of(other), "refuses_clear": self.is_encrypted()}
+            routing["encryption"] = {"generation": max([self.generation, *self.generations()]), "peers": [peer]}
+        with contextlib.chdir(host.engines), socket.socket(socket.AF_UNIX) as service:
+            service.connect("orders.sock")
+            service.sendall(json.dumps({"Order": {"Route": routing}}).encode() + b"\n")
+            result = next(reply["Result"] for reply in map(json.loads, service.makefile()) if "Result" in reply)
+        expect("the refusal", result.get("Err"), None)
+        report = result["Ok"]["Routed"]
+        expect(f"the problem of {host.name}", report["problem"], None)
+        self.seen[host.number] = report["encryption"]
+        self.silent = self.silent - {other} | set(report["silent"])
+
+    def is_encrypted(self) -> bool:
+        return all(self.lane_of(host.number) for host in self.hosts)
+
+    def until(self, what: str, reached: Callable[[], object]) -> None:
+        def after_reports() -> object:
+            for host in self.hosts:
+                self.report(host)
+            return reached()
+
+        wait(what, after_reports, pause=1)
+
+    def go_on(self, seconds: int) -> None:
+        end = time.monotonic() + seconds
+        self.until("the time passes", lambda: end < time.monotonic())
+
+    def await_encryption(self) -> None:
+        self.until("both hosts encrypt", self.is_encrypted)
+        self.go_on(1)
+
+
+@dataclass
+class Packet:
+    """A packet on the wire. Only a whole datagram or its first fragment has a port."""
+
+    tos: int
+    is_fragment: bool
+    port: int | None
+    body: bytes
+
+    @classmethod
+    def read(cls, packet: bytes) -> "Packet":
+        if packet[0] >> 4 == 4:
+            tos, protocol, body = packet[1], packet[9], packet[20:]
+            is_fragment = int.from_bytes(packet[6:8]) & 0x3FFF != 0
+        else:
+            tos, protocol, body = int.from_bytes(packet[:2]) >> 4 & 0xFF, packet[6], packet[40:]
+            is_fragment = protocol == socket.IPPROTO_FRAGMENT
+        return cls(tos, is_fragment, int.from_bytes(body[2:4]) if protocol == socket.IPPROTO_UDP else None, body)
 
 
 class Call:
@@ -113,17 +225,17 @@ class Call:
 
 
 @contextlib.contextmanager
-def recording() -> Iterator[list[bytes]]:
-    """The packets of IPv4 that pass the first host's port of the switch, in both directions."""
-    packets: list[bytes] = []
+def recording() -> Iterator[list[Packet]]:
+    """The packets that pass the first host's port of the switch, in both directions."""
+    packets: list[Packet] = []
     has_ended = threading.Event()
 
     def record(tap: socket.socket) -> None:
         while not has_ended.is_set():
             with contextlib.suppress(TimeoutError):
                 frame = tap.recv(1 << 16)
-                if frame[12:14] == b"\x08\x00":
-                    packets.append(frame[14:])
+                if frame[12:14] in (b"\x08\x00", b"\x86\xdd"):
+                    packets.append(Packet.read(frame[14:]))
 
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as tap:
         tap.bind(("h1", ALL_FRAMES))
@@ -137,20 +249,8 @@ def recording() -> Iterator[list[bytes]]:
             recorder.join()
 
 
-def udp_port(packet: bytes) -> int | None:
-    return int.from_bytes(packet[22:24], "big") if packet[9] == socket.IPPROTO_UDP else None
-
-
-def count_clear(packets: list[bytes]) -> int:
-    return sum(VOICE[:8] in packet or udp_port(packet) == TUNNEL_PORT for packet in packets)
-
-
-def state_of(rack: Rack) -> str:
-    return " ".join(tunnel["state"] for tunnel in rack.hosts[0].read("/tunnels")["tunnels"])
-
-
-def await_state(rack: Rack, wanted: str) -> None:
-    wait(f"the tunnel is {wanted}", lambda: state_of(rack) == wanted, pause=1)
+def count_clear(packets: list[Packet]) -> int:
+    return sum(VOICE[:8] in packet.body or packet.port == TUNNEL_PORT for packet in packets)
 
 
 def exposure(rack: Rack) -> str:
@@ -159,35 +259,28 @@ def exposure(rack: Rack) -> str:
     return " ".join(f"{alert['text']}; {alert['remedy']}" for alert in alerts if alert["kind"] == "tunnel-exposed" and not alert["ended_at"])
 
 
-def keys_of(rack: Rack) -> set[str]:
-    return {line.split()[1] for host in rack.hosts for line in host.run("wg", "show", "all", "public-key").splitlines()}
-
-
-def begin_clear_call(rack: Rack) -> tuple[Call, list[Place]]:
-    """Two hosts with a server each, and a tunnel as an earlier version has left it."""
-    rack.start(pool="512M", kind=PublicHost, has_network=False, count=2)
-    first = rack.hosts[0]
-    first.palisade("network tunnels --encrypt never")
-    first.palisade("network add INSIDE 10.1.0.0/24")
-    places = []
-    for host in rack.hosts:
-        name, address = f"pbx{host.number}", f"10.1.0.1{host.number}"
-        first.palisade(f"vps create {name} --template busybox --address {address} --host {host.name} --memory 64M --grace 2 "
-                       "--copy-every off  # Copies would only take the emulated processor.")
-        places.append(Place(host.first_process(name), address))
+def begin_call(rack: Rack, places: list[Place]) -> Call:
     call = Call(places)
     rack.callback(call.end)
     call.go_on(1)
-    return call, places
+    return call
 
 
 def lacking(rack: Rack, checks: Checks) -> None:
-    call, _ = begin_clear_call(rack)
-    first = rack.hosts[0]
+    rack.start(kind=PublicHost, has_network=False)
+    first, places = rack.hosts[0], []
+    # This leaves a clear tunnel, as an earlier version does.
+    first.palisade("network tunnels --encrypt never")
+    first.palisade("network add INSIDE 10.1.0.0/24")
+    for host in rack.hosts[:2]:
+        name = f"pbx{host.number}"
+        address = rack.create(name, "--template busybox --memory 64M --grace 2", host=host.name, on="10.1.0.")
+        places.append(Place(host.first_process(name), address))
+    call = begin_call(rack, places)
     with checks.that("without WireGuard a tunnel goes on, and an alert says what it needs"), call.losing():
         first.palisade("network tunnels --encrypt public")
         wait("the alert", lambda: "has no WireGuard in its kernel; boot it" in exposure(rack), pause=1)
-        expect("the tunnel", state_of(rack), "exposed")
+        expect("the tunnels", {tunnel["state"] for tunnel in first.read("/tunnels")["tunnels"]}, {"exposed"})
     with checks.that("a new tunnel is refused with the remedy"):
         try:
             said = first.palisade("network add OTHER 10.2.0.0/24")
@@ -200,133 +293,156 @@ def lacking(rack: Rack, checks: Checks) -> None:
         wait("the alert ends", lambda: not exposure(rack), pause=1)
 
 
-def check_obstacles(rack: Rack, checks: Checks, call: Call) -> None:
-    first, second = rack.hosts
-    with checks.that("with closed ports the call goes on, and an alert names them"), call.losing():
-        rack.drop(f"udp dport {LANE_PORTS[0]}-{LANE_PORTS[1]}")
-        first.palisade("network tunnels --encrypt public")
-        wait("the alert", lambda: "open the UDP ports 4787 and 4788" in exposure(rack), pause=1)
+def check_changeover(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
+    second = rack.hosts[1]
+    with checks.that("with closed ports the call goes on in clear text"), call.losing():
+        rack.drop(CLOSED_PORTS)
+        pair.encrypts = True
+        pair.until("the hosts have keys", lambda: all(seen["keys"] for seen in pair.seen.values()))
+        pair.go_on(8)
+        expect("lanes", [pair.lane_of(1), pair.lane_of(2)], [None, None])
     with checks.that("so it does where a host's firewall drops what comes out of WireGuard"), call.losing():
         second.run("nft", 'add table inet own; add chain inet own input { type filter hook input priority 0; }; '
                           'add rule inet own input iifname "palisade-wg*" counter drop')
         rack.mend_links()
-        wait("the firewall drops a probe", lambda: "packets 0 " not in second.run("nft", "list table inet own"), pause=1)
-        call.go_on(15)
-        expect("the tunnel", state_of(rack), "exposed")
+        pair.until("the firewall drops a probe", lambda: "packets 0 " not in second.run("nft", "list table inet own"))
+        pair.go_on(8)
+        expect("lanes", [pair.lane_of(1), pair.lane_of(2)], [None, None])
     with checks.that("the tunnel changes over during the call"), call.losing():
         second.run("nft", "delete table inet own")
-        await_state(rack, "encrypted")
-        wait("the alert ends", lambda: not exposure(rack), pause=1)
+        pair.await_encryption()
 
 
 def takes_clear_frame(rack: Rack) -> bool:
-    """Sends a frame for the second host's tunnels from the first host's address, but from the switch."""
+    """Sends a frame for the second host's tunnel from the first host's address, but from the switch."""
     first, second = rack.hosts
-    mark = bytes.fromhex("ffffffffffff 0277000000fc 88b5") + os.urandom(46)
-    datagram = b"".join([b"\x12\x34", TUNNEL_PORT.to_bytes(2, "big"), (16 + len(mark)).to_bytes(2, "big"), bytes(2),
-                         tunnel_head(tunnels(second)["palisade-hosts"]), mark])
-    head = bytes.fromhex("4500 0000 0000 0000 4011 0000") + socket.inet_aton(first.address) + socket.inet_aton(second.address)
+    frame = bytes.fromhex("ffffffffffff 0277000000fc 88b5") + os.urandom(46)
     with inside(second.init):
         tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
         tap.bind(("palisade-hosts", 0x88B5))
     tap.settimeout(3)
-    run("ip", "route", "replace", f"{PUBLIC}0/24", "dev", "switch")
-    with tap, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as sender, contextlib.suppress(TimeoutError):
-        sender.sendto(head + datagram, (second.address, 0))
-        return tap.recv(100) == mark
+    run("ip", "route", "replace", second.address, "dev", "switch")
+    with tap, Place(os.getpid(), first.address).open() as sender, contextlib.suppress(TimeoutError):
+        sender.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
+        sender.bind((first.address, 0))
+        sender.sendto(tunnel_head(tunnels(second)["palisade-hosts"]) + frame, (second.address, TUNNEL_PORT))
+        return tap.recv(100) == frame
     return False
 
 
-def check_wire(rack: Rack, checks: Checks, call: Call, places: list[Place]) -> None:
+def kernel_keys(rack: Rack, kind: str = "public-key") -> set[str]:
+    return {line.split()[1] for host in rack.hosts for line in host.run("wg", "show", "all", kind).splitlines()}
+
+
+def check_wire(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
+    is_ipv6 = ":" in rack.hosts[0].address
+    mtu = 1430 if is_ipv6 else 1450
     with recording() as packets:
-        call.go_on(2)
-        with checks.that("packets of the full size pass, and longer ones"):
-            for size in (MTU - 60, MTU - 59, MTU, 3000):
-                wait(f"a packet of {size} bytes comes back", lambda size=size: echoes(places[0], places[1], size), 10)
-            expect("the MTU", int(rack.hosts[0].inside("pbx1", "cat", "/sys/class/net/eth0/mtu")), MTU)
+        with checks.that("packets of the full size pass at the first attempt, and so do longer ones"):
+            for size in (mtu - 80, mtu - 60, mtu - 59, mtu, 3000):
+                expect(f"{size} bytes come back", echoes(pair.places[0], pair.places[1], size, seconds=10), True)
         with checks.that("all keys are replaced during the call"), call.losing():
-            before = keys_of(rack)
-            expect("keys", len(before), 4)
-            rack.hosts[0].palisade("network tunnels --rotate")
-            wait("no key is left", lambda: len(keys_of(rack) - before) == len(before), pause=2)
-            call.go_on(15)
+            before = kernel_keys(rack)
+            pair.generation = 3
+            pair.until("no key is left", lambda: pair.generations() == {2, 3})
+            pair.until("both hosts use the newest", lambda: pair.lane_of(1) == pair.lane_of(2) == "Odd")
+            expect("new keys", len(kernel_keys(rack) - before), 4)
         with checks.that("the engine services restart during the call"), call.losing():
-            before = keys_of(rack)
+            before = kernel_keys(rack)
             for host in rack.hosts:
                 host.signal("engines", signal.SIGKILL)
-                host.repair()
-            call.go_on(10)
-            expect("keys", keys_of(rack), before)
-    encrypted = [packet for packet in packets if udp_port(packet) in LANE_PORTS]
-    audio = [packet for packet in encrypted if len(packet) == ENCRYPTED_BYTES]
+                host.start("engines")
+            pair.go_on(3)
+            expect("keys", kernel_keys(rack), before)
+    encrypted = [packet for packet in packets if packet.port in LANE_PORTS]
+    audio = [packet for packet in encrypted if len(packet.body) == ENCRYPTED_BYTES + 16 * is_ipv6]
     print(f"          {len(packets)} packets were recorded, {len(audio)} of them of the call", flush=True)
     with checks.that("meanwhile no byte of the call was on the wire"):
         expect("clear packets", count_clear(packets), 0)
-        expect("ports of the call", {udp_port(packet) for packet in audio}, set(LANE_PORTS))
+        expect("ports of the call", {packet.port for packet in audio}, set(LANE_PORTS))
     with checks.that("its packets had the mark for voice, and the long ones had none"):
-        expect("marks", {packet[1] for packet in audio}, {EXPEDITED << 2})
-        expect("other marks", {packet[1] for packet in encrypted if len(packet) > 1000}, {0})
-    with checks.that("no packet was a fragment"):
-        expect("fragments", sum(int.from_bytes(packet[6:8], "big") & 0x3FFF != 0 for packet in packets), 0)
+        expect("marks", {packet.tos for packet in audio}, {EXPEDITED << 2})
+        expect("other marks", {packet.tos for packet in encrypted if len(packet.body) > 1000}, {0})
+    with checks.that("only IPv6 had fragments on the wire"):
+        expect("fragments", any(packet.is_fragment for packet in packets), is_ipv6)
 
 
-def check_secrecy(rack: Rack) -> None:
-    for host in rack.hosts:
-        shown = host.palisade("network tunnels --format json") + host.run(host.program, "log", "dump", "--data", host.data())
-        texts = [shown.encode(), *(path.read_bytes() for path in [*host.folder.glob("*.log"), *host.data().rglob("*")] if path.is_file())]
-        for pair in json.loads((host.engines / "tunnel-keys.json").read_text())["keys"]:
-            # The kernel changes the first and the last byte of a key.
-            key = bytes(pair["private"])[3:-2]
-            forms = (key, key.hex().encode(), base64.b64encode(key))
-            expect("places with a private key", sum(form in text for form in forms for text in texts), 0)
+def check_no_way_back(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
+    first = rack.hosts[0]
+    with checks.that("a clear frame is refused"):
+        expect("the frame is taken", takes_clear_frame(rack), False)
+    with checks.that("closed ports, a flush of nftables and lost devices bring no clear text back"):
+        with recording() as packets:
+            rack.drop(CLOSED_PORTS)
+            pair.until("the tunnel is silent", lambda: pair.silent)
+            pair.go_on(15)
+            rack.mend_links()
+            call.go_on(1)
+            first.run("nft", "flush ruleset")
+            wait("the rules are back", lambda: first.run("nft", "list tables"))
+            first.signal("engines", signal.SIGKILL)
+            first.run("ip", "-batch", "-", given="link delete palisade-wg0\nlink delete palisade-wg1")
+            # Without a word from the log, as after a boot.
+            first.start("engines")
+            call.go_on(2)
+        expect("clear packets", count_clear(packets), 0)
+    with checks.that("no log and no report has a private key"):
+        text = json.dumps(pair.seen) + "".join((host.folder / "engines.log").read_text() for host in rack.hosts)
+        # The kernel changes the first and the last byte of a key.
+        keys = [base64.b64decode(key)[3:-2] for key in kernel_keys(rack, "private-key")]
+        forms = [form for key in keys for form in (key.hex(), base64.b64encode(key).decode(), str(list(key))[1:-1])]
+        expect("forms of a key", (len(keys), sum(form in text for form in forms)), (4, 0))
 
 
-def encrypted(rack: Rack, checks: Checks) -> None:
-    call, places = begin_clear_call(rack)
-    second = rack.hosts[1]
+def encrypted(kind: type[Host], rack: Rack, checks: Checks) -> None:
+    pair = Pair(rack, kind)
+    call, second = begin_call(rack, pair.places), rack.hosts[1]
     with checks.that("control: a clear tunnel shows the call, and takes a clear frame"):
         with recording() as packets:
             call.go_on(2)
-        expect("the call is seen", any(VOICE in packet for packet in packets), True)
+        expect("the call is seen", any(VOICE in packet.body for packet in packets), True)
         expect("the frame is taken", takes_clear_frame(rack), True)
-    check_obstacles(rack, checks, call)
-    check_wire(rack, checks, call, places)
-    with checks.that("a clear frame is refused"):
-        expect("the frame is taken", takes_clear_frame(rack), False)
-    with checks.that("no log has a private key"):
-        check_secrecy(rack)
-    with checks.that("closing the ports now brings no clear text back"), recording() as packets:
-        rack.drop(f"udp dport {LANE_PORTS[0]}-{LANE_PORTS[1]}")
-        await_state(rack, "down")
-        rack.mend_links()
-        await_state(rack, "encrypted")
-        call.go_on(1)
-        expect("clear packets", count_clear(packets), 0)
-    program = Path(shutil.which("wg") or "wg")
+    check_changeover(rack, checks, pair, call)
+    check_wire(rack, checks, pair, call)
+    check_no_way_back(rack, checks, pair, call)
+    program = shutil.which("wg")
     with checks.that("a host that loses `wg` keeps its tunnel, and encrypts again when it is back"):
         # Only this host's namespace has the mount.
         second.run("mount", "--bind", "/dev/null", program)
-        wait("the cause", lambda: "lacks the program wg" in second.palisade("network tunnels"), pause=1)
+        pair.until("the lack is known", lambda: pair.seen[2]["lack"] == "Program" and not pair.lane_of(1))
         call.go_on(2)
         with call.losing():
             second.run("umount", program)
-            await_state(rack, "encrypted")
+            pair.await_encryption()
+    with checks.that("turning encryption off leaves no device and no rule"):
+        pair.encrypts = False
+        pair.go_on(1)
+        call.go_on(1)
+        rest = second.run("sh", "-c", "ip link; ip rule; ip -6 rule; nft list ruleset")
+        expect("what is left", [line for line in rest.splitlines() if "palisade-wg" in line or "lookup 7103" in line], [])
+
+
+LABS: dict[str, Callable[[Rack, Checks], None]] = {
+    "lacking": lacking, "ipv4": partial(encrypted, PublicHost), "ipv6": partial(encrypted, PublicHost6)}
 
 
 def has_wireguard() -> bool:
     return subprocess.run(["unshare", "--net", "ip", "link", "add", "type", "wireguard"], stderr=subprocess.DEVNULL, check=False).returncode == 0
 
 
-def play(name: str, options: argparse.Namespace) -> int:
+def play(options: argparse.Namespace) -> int:
     checks = Checks()
-    print(f"== {name}, under Linux {os.uname().release}", flush=True)
-    logs = options.dir / "test-encryption"
-    with Rack(options.palisade, logs / "scratch") as rack:
-        with checks.that(f"the lab {name} runs to its end"):
-            {"lacking": lacking, "encrypted": encrypted}[name](rack, checks)
-        if checks.failed:
-            rack.keep_logs(logs)
-            print(f"  logs in {logs}", flush=True)
+    for name in options.labs:
+        print(f"== {name}, under Linux {os.uname().release}", flush=True)
+        failed_before, logs = len(checks.failed), options.dir / "test-encryption"
+        with Rack(options.palisade, logs / "scratch") as rack:
+            with checks.that(f"the lab {name} runs to its end"):
+                LABS[name](rack, checks)
+            if failed_before < len(checks.failed):
+                for host in rack.hosts:
+                    state = host.run("sh", "-c", "cat $0/*.log; ip address; ip rule; ip route show table all; nft list ruleset", host.folder)
+                    (logs / f"{name}-{host.name}.txt").write_text(state)
+                print(f"  logs in {logs}", flush=True)
     print(f"{checks.passed} checks passed, {len(checks.failed)} failed", flush=True)
     return 1 if checks.failed else 0
 
@@ -335,18 +451,18 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, the kernel, and logs of failures")
-    parser.add_argument("--lab", choices=("lacking", "encrypted"), help="run only this lab, under this machine's kernel")
+    parser.add_argument("--labs", nargs="+", choices=LABS, help="run only these labs, under this machine's kernel")
     options = parser.parse_args()
     options.dir = options.dir.resolve()
     exit_on_signals()
     try:
         if not shutil.which("wg"):
             raise SetupError("wg is missing: install wireguard-tools")
-        if options.lab:
-            return play(options.lab, options)
-        command = [sys.executable, "-B", __file__, "--palisade", str(options.palisade.resolve()), "--dir", str(options.dir), "--lab"]
+        if options.labs:
+            return play(options)
+        command = [sys.executable, "-B", __file__, "--palisade", str(options.palisade.resolve()), "--dir", str(options.dir), "--labs"]
         here = 0 if has_wireguard() else subprocess.run([*command, "lacking"], check=False).returncode
-        return max(here, run_under_debian([*command, "encrypted"], options.dir / "debian-kernel", options.dir / "test-encryption"))
+        return max(here, run_under_debian([*command, "ipv4", "ipv6"], options.dir / "debian-kernel", options.dir / "test-encryption"))
     except SetupError as error:
         print(f"cannot run: {error}", file=sys.stderr)
         return 2

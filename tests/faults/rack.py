@@ -400,14 +400,14 @@ class Rack(contextlib.ExitStack):
         self.addresses: dict[str, str] = {}
 
     def start(self, settings: str = "", pool: str = "4G", fakes_clocks: bool = False, kind: type[Host] = Host,
-              has_network: bool = True, count: int = 3) -> None:
+              has_network: bool = True) -> None:
         """A cluster with a pool on each host and one network. `settings` go into each configuration."""
         for line in re.findall(r".*=.*", settings):
             demand_reason(line)
         self.add_switch()
         if issubclass(kind, SplitHost):
             run("ip", "link", "add", "cluster", "up", "type", "bridge")
-        hosts = [kind(self.program, self.folder / "hosts", number) for number in range(1, count + 1)]
+        hosts = [kind(self.program, self.folder / "hosts", number) for number in (1, 2, 3)]
         members = [f"--host={host.name}={host.address}:7100" for host in hosts]
         run(self.program, "cluster", "init", "--out", self.folder / "hosts", "--device", kind.device, *members)
         self.hosts = hosts

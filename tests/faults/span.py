@@ -58,9 +58,11 @@ class Place:
         return own
 
 
-def echoes(source: Place, target: Place, size: int) -> bool:
+def echoes(source: Place, target: Place, size: int, seconds: float = 1) -> bool:
     body = os.urandom(size - (48 if ":" in target.address else 28))
     with source.open() as near, target.open() as far, contextlib.suppress(OSError):
+        near.settimeout(seconds)
+        far.settimeout(seconds)
         near.bind((source.address, 0))
         far.bind((target.address, 0))
         near.connect(far.getsockname())
