@@ -59,7 +59,7 @@ const OTHER_RESOURCES: [&str; 31] = [
 ];
 
 /// The first parts of the paths at which no customer changes anything.
-const OF_PROVIDER: [&str; 14] = [
+const OF_PROVIDER: [&str; 15] = [
     "removed-partitions",
     "storage",
     "datasets",
@@ -68,6 +68,7 @@ const OF_PROVIDER: [&str; 14] = [
     "images",
     "networks",
     "capacity",
+    "tunnels",
     "hosts",
     "sites",
     "site-invitations",

@@ -77,6 +77,7 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
         (Method::PUT, "partitions/bank/tolls", texts("mode", ["enforce", "observe"])),
         (Method::PUT, "readiness/defaults", texts("failover", ["manual", "automatic"])),
         (Method::PUT, "capacity", numbers("memory_percent", 120)),
+        (Method::PATCH, "tunnels", texts("encrypt", ["always", "never"])),
         (Method::PATCH, "networks/LAN", lists("dns", ["10.1.0.53", "10.1.0.54"])),
         (Method::PATCH, "schedules/nightly", texts("at", ["04:00", "05:00"])),
         (Method::PUT, "hosts/1/mode", texts("mode", ["watch", "block"])),

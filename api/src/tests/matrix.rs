@@ -65,6 +65,7 @@ fn expected(route: &Route) -> (&'static str, bool) {
             (by_method(VIEW, "A"), true)
         }
         "license" | "readiness" | "balance" | "overview" | "host-usage" => (by_method(VIEW, "A"), true),
+        "tunnels" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
             (by_method(VIEW, OPERATE), true)
