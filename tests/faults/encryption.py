@@ -51,6 +51,15 @@ EXPEDITED, ALL_FRAMES, PACKETS_A_SECOND = 46, 3, 25
 # Encrypted, a packet of the call has this many bytes of UDP, and no other packet has.
 RTP_BYTES, ENCRYPTED_BYTES = 172, 296
 GUEST_PORT = "veth012345"
+# Passes each line to the engine service, which answers only the processes of its own host.
+CLIENT = """import os, socket, sys
+os.chdir(sys.argv[1])
+for line in sys.stdin:
+    with socket.socket(socket.AF_UNIX) as service:
+        service.connect("orders.sock")
+        service.sendall(line.encode())
+        print(service.makefile().readline().strip(), flush=True)
+"""
 CLOSED_PORTS = f"udp dport {LANE_PORTS[0]}-{LANE_PORTS[1]}"
 
 
@@ -88,10 +97,13 @@ class Pair:
         self.encrypts, self.generation = False, 0
         self.seen: dict[int, Row] = {host.number: {"keys": [], "tunnels": []} for host in self.hosts}
         self.silent: set[int] = set()
+        self.clients: dict[int, subprocess.Popen[str]] = {}
         for host in self.hosts:
             host.folder.mkdir()
             host.boot()
             host.start("engines")
+            command = host.enter(sys.executable, "-c", CLIENT, host.engines)
+            self.clients[host.number] = rack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.places = [self.add_guest(rack, host) for host in self.hosts]
 
     def add_guest(self, rack: Rack, host: Host) -> Place:
@@ -123,10 +135,9 @@ class Pair:
         if self.encrypts:
             peer = {"host": other, "keys": self.seen[other]["keys"], "lane": self.lane_of(other), "refuses_clear": self.is_encrypted()}
             routing["encryption"] = {"generation": max([self.generation, *self.generations()]), "peers": [peer]}
-        with contextlib.chdir(host.engines), socket.socket(socket.AF_UNIX) as service:
-            service.connect("orders.sock")
-            service.sendall(json.dumps({"Order": {"Route": routing}}).encode() + b"\n")
-            result = next(reply["Result"] for reply in map(json.loads, service.makefile()) if "Result" in reply)
+        client = self.clients[host.number]
+        print(json.dumps({"Order": {"Route": routing}}), file=client.stdin, flush=True)
+        result = json.loads(next(client.stdout or iter(())))["Result"]
         expect("the refusal", result.get("Err"), None)
         report = result["Ok"]["Routed"]
         expect(f"the problem of {host.name}", report["problem"], None)
