@@ -74,8 +74,8 @@ mod tests {
 
     #[test]
     fn only_a_host_with_the_mark_is_a_shortened_url() {
-        assert!(is_shortened(&Text::new(b"https://example.net/...")));
-        assert!(!is_shortened(&Text::new(b"https://example.net/a/...")));
+        assert!(is_shortened(&Text::new(b"https://example.net/***")));
+        assert!(!is_shortened(&Text::new(b"https://example.net/a/***")));
         assert!(!is_shortened(&Text::new(b"https://example.net/")));
     }
 

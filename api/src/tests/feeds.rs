@@ -58,7 +58,7 @@ async fn a_feed_can_be_followed_refreshed_and_removed() {
 }
 
 const CHAT: &str = "https://chat.example.net/hooks/T0KEN";
-const SHORTENED: &str = "https://chat.example.net/...";
+const SHORTENED: &str = "https://chat.example.net/***";
 
 async fn set_webhook(host: &Host, url: &str) -> Answer {
     host.local().patch("/api/v1/settings/firewall", &json!({ "webhook": url })).await
@@ -134,7 +134,7 @@ async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
             by: Actor::System,
         }))
     };
-    seal("https://former.example.net/...", 1);
+    seal("https://former.example.net/***", 1);
     assert_eq!(still_clear(), Some((Some(name.clone()), url)), "that was another URL");
     seal(SHORTENED, 2);
     seal(SHORTENED, 3);

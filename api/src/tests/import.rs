@@ -212,7 +212,7 @@ async fn adding_an_entry_or_a_feed_again_erases_nothing() {
     let other = json!({ "name": "drop", "url": "https://example.net/b.txt" });
     assert!(client.post("/api/v1/feeds", &other).await.body.contains("has another URL"));
     let feed = &client.get("/api/v1/feeds").await.ok()["items"][0];
-    assert_eq!(feed["url"], "https://example.net/...");
+    assert_eq!(feed["url"], "https://example.net/***");
     for member in ["mode", "lasts_seconds"] {
         assert_eq!(feed[member], first[member]);
     }

@@ -11,7 +11,7 @@ use crate::Time;
 #[serde(default)]
 pub struct Feed {
     pub name: String,
-    /// The scheme and host of its URL; `/...` stands for the rest, which is sealed.
+    /// The scheme and host of its URL; `/***` stands for the rest, which is sealed.
     pub url: String,
     /// How long a file stays valid without a new one.
     pub lasts_seconds: u64,

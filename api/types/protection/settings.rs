@@ -67,7 +67,7 @@ pub struct FirewallSettings {
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 16)))]
     pub feed_quorum: u32,
     /// The URL that gets a POST for each incident; empty: none. Only its scheme and host are shown,
-    /// and `/...` for the rest, which is sealed. Unchanged if absent, or sent as it is shown.
+    /// and `/***` for the rest, which is sealed. Unchanged if absent, or sent as it is shown.
     #[cfg_attr(feature = "schemas", schemars(length(max = 256)))]
     pub webhook: String,
     /// The mode of each rule, by its name: off detects nothing, observe only notes attacks, enforce

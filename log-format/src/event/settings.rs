@@ -105,7 +105,7 @@ impl EndpointUnnamed {
 pub struct UrlSealed {
     /// The feed; `None`: the webhook.
     pub feed: Option<Text>,
-    /// The URL's scheme and host, followed by `/...`.
+    /// The URL's scheme and host, followed by `/***`.
     pub shortened: Text,
     /// The whole URL.
     pub url: Sealed,

@@ -143,7 +143,7 @@ fn closed_doors() -> Vec<Event> {
         PacketsFiltered { subject: subject(), packets: vec![Filtered::PrivateNetwork(old, 0)] }.into(),
         UrlSealed {
             feed: Some(Text::new(b"neighbours")),
-            shortened: Text::new(b"https://example.net/..."),
+            shortened: Text::new(b"https://example.net/***"),
             url: Sealed { key: SecretId::new([0x5e; 16]), bytes: vec![1, 2] },
             by: Actor::System,
         }

@@ -18,7 +18,7 @@ export const MODES: readonly Mode[] = ['enforce', 'observe', 'off'];
 /** Downloads end without an event. */
 const EVERY_MS = 5000;
 /** Stands for the sealed part of a URL, which no reader gets. */
-const SEALED_REST = '/...';
+const SEALED_REST = '/***';
 
 export class Subscriptions extends Resource<Page<Feed>> {
   constructor() {
