@@ -91,6 +91,11 @@ def telephone(lab: Lab, template: str) -> None:
         expect("Linphone registers", registers(phone), True)
         caller.restart()
         rings(phone, caller)
+    with lab.that("a clone starts, with a key of its own"):
+        lab.do("server clone pbx other")
+        lab.do("server start other")
+        wait("it listens", lambda: ":5061" in lab.host.inside("other", "ss", "-Hltn"))
+        expect("different keys", len({lab.host.inside(name, "cat", f"/etc/{template}/tls/key.pem") for name in ("pbx", "other")}), 2)
 
 
 def connections(office: Office) -> set[str]:
