@@ -18,7 +18,7 @@ mknod -m 666 /run/tun c 10 200 || true
 # The kernel charges a user namespace's inotify instances, processes, signals, message queues and
 # namespaces to the user who made it. Made by LXC, that would be the host's root for all containers.
 mkfifo /run/mapped
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2094
 setpriv --reuid "$owner" --inh-caps +sys_admin --ambient-caps +sys_admin \
     unshare --user sh -c 'echo $$; read -r _' </run/mapped | {
     read -r maker

@@ -5,7 +5,7 @@ const PROTECTION =
   /^\/(?:summary|blocks|lists|attacks|stats|endpoints|partners|ip|feeds|hosts$|join-tokens|license|settings|geo|log)\b/;
 /** Documents whose past the host shows only to users who reach all partitions. */
 const PARTITIONED =
-  /^\/(?:(?:users|roles|partitions|vps|vps-tasks|sites)(?:\/[^/]+)?|(?:me\/|users\/[^/]+\/)?tokens|vps\/[^/]+\/points|vps-names|outages|deleted-vps|removed-partitions|schedules.*|alerts|datasets|backups|networks|images|storage|capacity)$/;
+  /^\/(?:(?:users|roles|partitions|vps|vps-tasks|sites)(?:\/[^/]+)?|(?:me\/|users\/[^/]+\/)?tokens|vps\/[^/]+\/points|vps-names|outages|deleted-vps|removed-partitions|schedules.*|alerts|datasets|backups|networks|tunnels|images|storage|capacity)$/;
 
 /** Whether the host takes `at` for this path, which may have a query. */
 export function hasPast(url: string, reachesAll: boolean): boolean {
