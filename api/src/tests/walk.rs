@@ -16,14 +16,13 @@
 //!
 //! A text such as `<</items/0/id>>` stands for that part of the last answer in `before`.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use engine_protocol::Manifest;
+use engine_protocol::{Arrival, Manifest};
 use http::{Method, StatusCode};
-use log_format::event::{AlertsRaised, BridgeState, JobKind, StoreKind};
+use log_format::event::{AlertsRaised, BridgeState, StoreKind};
 use log_format::ids::{PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, FoundCopy, Job, RemoteReport, Report, totp_step};
+use projections::decide::{CommandBody, ComputeCommand, FoundCopy, RemoteReport, Report, totp_step};
 use serde_json::{Map, Value, json};
 
 use super::failover::{A, B, Site};
@@ -177,29 +176,13 @@ impl Scene {
             }
         };
         let client = self.caller.clone().with("content-type", media_type);
-        let sent = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body);
-        let answer = self.taking_snapshots(sent).await;
+        let answer = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body).await;
         if !answer.status.is_success() {
             return Err(format!("{step} got {}", answer.body));
         }
         self.last_answer = serde_json::from_str(&answer.body).unwrap_or_default();
         self.site.work();
         Ok(())
-    }
-
-    /// An import answers only once its snapshot is taken.
-    async fn taking_snapshots(&self, sent: impl Future<Output = Answer>) -> Answer {
-        let is_snapshot = |job: &Job| matches!(job.work, JobKind::Snapshot { .. });
-        let mut sent = pin!(sent);
-        loop {
-            if let Ok(answer) = tokio::time::timeout(Duration::from_millis(20), &mut sent).await {
-                return answer;
-            }
-            let is_wanted = self.site.host.world.views().compute.open_jobs().any(is_snapshot);
-            if is_wanted {
-                self.site.work();
-            }
-        }
     }
 
     /// Brings about what no request can.
@@ -275,6 +258,12 @@ impl Scene {
     fn file_named(&self, name: &str) -> Vec<u8> {
         match name {
             "export" => archive(Manifest::FILE, &manifest_of(&self.site.host, "bare")),
+            // The import of a root itself would wait for the hosts before it answers.
+            "export of a server that has moved in" => {
+                let mut manifest = manifest_of(&self.site.host, "bare");
+                manifest["origin"] = json!(Arrival::ORIGIN);
+                archive(Manifest::FILE, &manifest)
+            }
             "root" => archive("etc/hosts", &json!({})),
             text => text.into(),
         }
