@@ -28,7 +28,6 @@ mod program;
 mod qemu;
 mod records;
 mod restic;
-mod server_users;
 mod service;
 pub mod session;
 mod spawn;

@@ -36,15 +36,12 @@ use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use crate::context::CallContext;
-use crate::engine::{
-    FIRST_ID, Guest, IDS, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine,
-};
+use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
 use crate::network::{self, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
 use crate::program::{self, first_missing_program};
-use crate::server_users::user_of;
 use crate::stores::{Pause, VolumeStore, has_subvolumes};
 use crate::volume::ROOTFS;
 use crate::volume::launch::{self, Launch};
@@ -118,9 +115,7 @@ impl VpsEngine for Lxc {
             include_str!("lxc/start.sh"),
             "start",
         ]);
-        command.arg(&place.name).arg(&place.folder).arg(&rootfs);
-        command.arg(user_of(&place.folder, &place.name)?.to_string()).arg(format!("0 {FIRST_ID} {IDS}"));
-        command.args(&first.arguments);
+        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&first.arguments);
         let started = program::run(&mut command, &CallContext::default());
         Container::find(place).filter(|container| container.init().is_some()).map_or_else(
             || Err(why_not_running(place, started.err())),

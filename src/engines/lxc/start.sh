@@ -1,38 +1,22 @@
-# Starts a container from a new mount namespace: sh start.sh NAME DEFINITION ROOTFS OWNER IDS -- COMMAND...
+# Starts a container from a new mount namespace: sh start.sh NAME DEFINITION ROOTFS -- COMMAND...
 # Further options for lxc-start may come before the `--`.
 # Its monitor stays in that namespace, so the machine sees none of these mounts.
 # shellcheck shell=sh
 set -eu
 umask 022
 name=$1
-owner=$4
-ids=$5
 exec 3<"$2" 4<"$3"
-shift 5
+shift 3
 cd /
 mount --no-mtab --no-canonicalize --all --fstab /proc/self/fd/3/mounts
 exec 3<&- 4<&-
 # The container gets this file as /dev/net/tun. The host's own may be missing, or closed to users.
 mknod -m 666 /run/tun c 10 200 || true
 
-# The kernel charges a user namespace's inotify instances, processes, signals, message queues and
-# namespaces to the user who made it. Made by LXC, that would be the host's root for all containers.
-mkfifo /run/mapped
-# shellcheck disable=SC2016,SC2094
-setpriv --reuid "$owner" --inh-caps +sys_admin --ambient-caps +sys_admin \
-    unshare --user sh -c 'echo $$; read -r _' </run/mapped | {
-    read -r maker
-    echo "$ids" >"/proc/$maker/uid_map"
-    echo "$ids" >"/proc/$maker/gid_map"
-    : >/run/users
-    mount --no-mtab --no-canonicalize --bind "/proc/$maker/ns/user" /run/users
-} 3>/run/mapped
-
 # Only at the level INFO does the log say how the first process has ended.
 # That process would inherit the signals that the service ignores.
 env --default-signal lxc-start --lxcpath /run/vps --name "$name" --daemon --pidfile "/run/vps/$name/pid" \
-    --logfile "/run/vps/$name/lxc.log" --logpriority INFO \
-    --define lxc.namespace.share.user=/run/users "$@" && exit
+    --logfile "/run/vps/$name/lxc.log" --logpriority INFO "$@" && exit
 
 # A monitor whose container did not start ends a moment later, and leaves its cgroups behind.
 for _ in $(seq 100); do

@@ -3,18 +3,26 @@
 //! QEMU opens its files as root. Before the guest runs, it changes its root to an empty folder and
 //! takes a user that no other machine has. It gets later files as descriptors.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Mutex;
 
 use log_format::event::Problem;
 
 use crate::cgroups::Cgroup;
 use crate::engine::{FIRST_ID, IDS, InstanceDir};
-use crate::problem::{IoContext, invalid};
-use crate::server_users::{FIRST_USER, USERS, user_of};
+use crate::problem::{IoContext, failed, invalid};
+use crate::records::{self, held};
 
 /// The user that all machines shared until version 0.2.0. Those keep it until their next start.
 pub(super) const SHARED_USER: u32 = FIRST_ID + IDS;
+/// The first of the machines' own users, and their number. A group has the id of its user.
+const FIRST_USER: u32 = FIRST_ID + 2 * IDS;
+const USERS: u32 = 1 << 20;
+/// The file in a machine's folder with its user, which it has for as long as the folder exists.
+const USER_FILE: &str = "user.json";
 const ROOT_FOLDER: &str = "root";
 /// The most threads and processes in a machine's cgroup. A QEMU with 255 processors has about 350.
 const MAX_TASKS: &str = "2048";
@@ -45,6 +53,26 @@ pub(super) fn arguments(place: &InstanceDir, help: &str) -> Result<Vec<String>, 
         arguments.extend(["-run-with".to_owned(), run_with.join(",")]);
     }
     Ok(arguments)
+}
+
+/// The user of the machine with this folder. The search for a free one begins at a hash of the
+/// name, so that several services on one computer are unlikely to meet.
+fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
+    static CHOOSING: Mutex<()> = Mutex::new(());
+    let read = |folder: &Path| {
+        let user = records::read::<u32>(&folder.join(USER_FILE)).ok()??;
+        (FIRST_USER..FIRST_USER + USERS).contains(&user).then_some(user)
+    };
+    if let Some(user) = read(folder) {
+        return Ok(user);
+    }
+    let _turn = held(&CHOOSING);
+    let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).doing("look for a free user")?;
+    let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
+    let first = crc32c::crc32c(name.as_bytes()) % USERS;
+    let mut users = (first..first + USERS).map(|number| FIRST_USER + number % USERS);
+    let user = users.find(|user| !taken.contains(user)).ok_or_else(|| failed("no user is free for QEMU"))?;
+    records::replace_without_sync(&folder.join(USER_FILE), &user).map(|()| user)
 }
 
 /// A machine's cgroup. One that version 0.2.0 has started has none.

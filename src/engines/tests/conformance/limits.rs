@@ -107,24 +107,14 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
 }
 
 #[test]
-fn a_container_uses_up_neither_the_signals_nor_the_keys_of_another() {
+fn a_container_cannot_use_up_the_keys_of_another() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
-    // A container inherits this limit. Inotify and message queues are counted like signals, but
-    // their limits cannot be lowered for one service.
-    host.run(&format!("prlimit --pid {} --sigpending=100", host.service_id()));
-    let queue = "sleep 999 <&- >&- 2>&- & while [ -L /proc/$!/fd/2 ]; do :; done; kill -STOP $!
-        until grep -q stopped /proc/$!/status; do :; done
-        for _ in $(seq 150); do kill -40 $!; done; sed -n 's|^SigQ:.||p' /proc/$!/status | cut -d/ -f1";
     let perl = "cp /usr/bin/perl bin/perl; umask 022; chmod a+rx bin/perl
         cp --parents --dereference $(ldd /usr/bin/perl | grep -o '/[^ ]*') .";
-    for number in [1, 2] {
-        host.ok(make_template(fence(number), "busybox"));
-        host.in_volume(number, perl);
-        host.start(number);
-        let queued: u32 = host.shell(number, queue).trim().parse().unwrap();
-        assert!((90..=100).contains(&queued), "server {number} has {queued} signals");
-    }
+    host.ok(make_template(fence(1), "busybox"));
+    host.in_volume(1, perl);
+    host.start(1);
 
     let keyctl = if cfg!(target_arch = "x86_64") { 250 } else { 219 };
     let find_keys = format!("perl -e 'syscall({keyctl}, 0, -2, 0); print $!'");
