@@ -131,6 +131,7 @@ impl Layout {
             .replace("$CLEAR_FROM_PEERS", &refused("saddr"))
             .replace("$CLEAR_TO_PEERS", &refused("daddr"))
             .replace("$PORTS", &format!("{}-{}", Lane::Even.port(), Lane::Odd.port()))
+            .replace("$PROBES", &format!("{}, {}", probe_number(Lane::Even), probe_number(Lane::Odd)))
             .replace("$LONGEST", &longest_packet(underlay).to_string())
             .replace("$SPLIT", &SPLIT.to_string())
     }
@@ -151,6 +152,17 @@ fn device(lane: Lane) -> String {
 /// those of the tunnels would.
 fn probe_device(lane: Lane) -> String {
     format!("palisade-try{}", number(lane))
+}
+
+/// The VNI of that device.
+fn probe_number(lane: Lane) -> u32 {
+    VNI_PREFIX << 16 | (0xfff0 + u32::from(number(lane)))
+}
+
+const fn probe_mac(host: HostId) -> Mac {
+    let [high, low] = tunnel_number(host).to_be_bytes();
+    let Mac([a, b, c, d, ..]) = NetworkRouting::GATEWAY_MAC;
+    Mac([a, b, c, d, high, low])
 }
 
 /// A host's address on that device, in 169.254.80.0/20 or 169.254.96.0/20.
@@ -266,22 +278,24 @@ fn provide_probe(
         return Ok(());
     }
     let _there_may_be_none = ip(&format!("link delete dev {name}"));
-    let [high, low] = tunnel_number(underlay.host).to_be_bytes();
-    let Mac([a, b, c, d, ..]) = NetworkRouting::GATEWAY_MAC;
-    let mac = Mac([a, b, c, d, high, low]);
-    let vni = VNI_PREFIX << 16 | (0xfff0 + u32::from(number(lane)));
+    let mac = probe_mac(underlay.host);
+    let vni = probe_number(lane);
     let from = underlay.local.map(|local| format!(" local {local}")).unwrap_or_default();
     let port = NetworkRouting::PORT;
     ip(&format!(
-        "link add name {name} address {mac} type vxlan id {vni} dstport {port} dev {}{from}",
+        "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{from}",
         device(lane)
     ))?;
     ip(&format!("address add {}/20 dev {name} scope link", probe_address(lane, underlay.host)))?;
     set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
     set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
     set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
-    let entry = |peer: &Peer| format!("fdb append {FLOODED} dev {name} dst {}", peer.address);
-    batch("bridge", &Vec::from_iter(layout.peers.iter().map(entry)))?;
+    // Only an entry that names the lane sends through it, so the device learns none by itself.
+    let entries = |peer: &Peer| {
+        let way = format!("dev {name} dst {} via {}", peer.address, device(lane));
+        [format!("fdb append {FLOODED} {way}"), format!("fdb replace {} {way}", probe_mac(peer.host))]
+    };
+    batch("bridge", &Vec::from_iter(layout.peers.iter().flat_map(entries)))?;
     ip(&format!("link set dev {name} alias {alias} up")).map(drop)
 }
 
