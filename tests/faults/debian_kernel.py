@@ -87,8 +87,9 @@ def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
         echo $? > {shlex.quote(str(code))}
         busybox poweroff -f"""
     packed = pack_initramfs(modules, shared, script)
+    # With `-icount` its clock follows its instructions, so a busy machine only slows it down.
     subprocess.run([
-        "setpriv", "--pdeathsig=KILL", "qemu-system-x86_64", "-accel", "tcg,tb-size=1024", "-cpu", "qemu64", "-m", "4096", "-no-reboot",
+        "setpriv", "--pdeathsig=KILL", "qemu-system-x86_64", "-accel", "tcg,tb-size=1024", "-icount", "0", "-cpu", "qemu64", "-m", "4096", "-no-reboot",
         "-nodefaults", "-display", "none", "-serial", "stdio", "-nic", "none",
         "-kernel", str(kernel / f"boot/vmlinuz-{modules.name}"), "-initrd", str(packed),
         "-append", "console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off apparmor=0",

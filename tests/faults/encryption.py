@@ -47,7 +47,7 @@ from span import Place, echoes
 PUBLIC, PUBLIC6 = "192.88.99.", "2002:c058:6300::"
 LANE_PORTS = (4787, 4788)
 VOICE = b"Nothing of this call may be seen on the wire. "
-EXPEDITED, ALL_FRAMES, PACKETS_A_SECOND = 46, 3, 25
+EXPEDITED, ALL_FRAMES, PACKETS_A_SECOND = 46, 3, 10
 # Encrypted, a packet of the call has this many bytes of UDP, and no other packet has.
 RTP_BYTES, ENCRYPTED_BYTES = 172, 296
 GUEST_PORT = "veth012345"
