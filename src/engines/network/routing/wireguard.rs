@@ -223,13 +223,14 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
     if layout.is_empty() {
         return if has_devices(links) { remove(links) } else { Ok(()) };
     }
-    let mut outcome = Ok(());
-    for pair in &layout.keys {
-        let provided = provide_device(layout, pair, links)
-            .and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
-        outcome = outcome.and(provided);
+    let devices = Vec::from_iter(layout.keys.iter().map(|pair| (pair, provide_device(layout, pair, links))));
+    // Over IPv6 a probe would remember a route from before those of its lane.
+    let mut outcome = follow_routes(layout, underlay);
+    for (pair, provided) in devices {
+        let probed = provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
+        outcome = probed.and(outcome);
     }
-    outcome.and(follow_routes(layout, underlay))
+    outcome
 }
 
 /// Returns whether the device is new. One with another key is not reused, since its sessions would
