@@ -79,7 +79,7 @@ def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
     (shared / "scratch").mkdir(parents=True, exist_ok=True)
     disk = shared / "scratch.ext4"
     run("mkfs.ext4", "-q", "-F", disk, "8G")
-    modules, code = fetch_kernel(kernel), shared / "exit-code"
+    modules, code = fetch_kernel(kernel).resolve(), shared / "exit-code"
     code.unlink(missing_ok=True)
     script = f"""export PATH=/usr/sbin:/usr/bin HOME=/root
         cd {shlex.quote(os.getcwd())}
