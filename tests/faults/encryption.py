@@ -3,7 +3,7 @@
 
     tests/faults/encryption.py --palisade target/release/palisade
 
-Needs root. The labs `ipv4` and `ipv6` run under Debian's kernel, in an emulated machine. Before them, the lab `lacking`
+Needs root. The labs `ipv4`, `ipv6` and `cluster` run under Debian's kernel, in an emulated machine. Before them, the lab `lacking`
 runs under this machine's kernel, if that has no WireGuard. docs/internals/testing/networks.md describes the checks.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
@@ -277,21 +277,32 @@ def begin_call(rack: Rack, places: list[Place]) -> Call:
     return call
 
 
-def lacking(rack: Rack, checks: Checks) -> None:
+def call_through_clear_tunnel(rack: Rack) -> Call:
+    """Starts three whole hosts, and a call between two containers."""
     rack.start(kind=PublicHost, has_network=False)
-    first, places = rack.hosts[0], []
+    first = rack.hosts[0]
     # This leaves a clear tunnel, as an earlier version does.
     first.palisade("network tunnels --encrypt never")
     first.palisade("network add INSIDE 10.1.0.0/24")
+    places = []
     for host in rack.hosts[:2]:
         name = f"pbx{host.number}"
         address = rack.create(name, "--template busybox --memory 64M --grace 2", host=host.name, on="10.1.0.")
         places.append(Place(host.first_process(name), address))
-    call = begin_call(rack, places)
+    return begin_call(rack, places)
+
+
+def tunnel_states(rack: Rack) -> set[str]:
+    return {tunnel["state"] for tunnel in rack.hosts[0].read("/tunnels")["tunnels"]}
+
+
+def lacking(rack: Rack, checks: Checks) -> None:
+    call = call_through_clear_tunnel(rack)
+    first = rack.hosts[0]
     with checks.that("without WireGuard a tunnel goes on, and an alert says what it needs"), call.losing():
         first.palisade("network tunnels --encrypt public")
         wait("the alert", lambda: "has no WireGuard in its kernel; boot it" in exposure(rack), pause=1)
-        expect("the tunnels", {tunnel["state"] for tunnel in first.read("/tunnels")["tunnels"]}, {"exposed"})
+        expect("the tunnels", tunnel_states(rack), {"exposed"})
     with checks.that("a new tunnel is refused with the remedy"):
         try:
             said = first.palisade("network add OTHER 10.2.0.0/24")
@@ -345,6 +356,11 @@ def kernel_keys(rack: Rack, kind: str = "public-key") -> set[str]:
     return {line.split()[1] for host in rack.hosts for line in host.run("wg", "show", "all", kind).splitlines()}
 
 
+def last_handshakes(rack: Rack) -> list[str]:
+    """Those of the odd lane. WireGuard makes one by itself only after two minutes."""
+    return [host.run("wg", "show", "palisade-wg1", "latest-handshakes") for host in rack.hosts]
+
+
 def check_wire(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
     is_ipv6 = ":" in rack.hosts[0].address
     mtu = 1430 if is_ipv6 else 1450
@@ -358,13 +374,15 @@ def check_wire(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
             pair.until("no key is left", lambda: pair.generations() == {2, 3})
             pair.until("both hosts use the newest", lambda: pair.lane_of(1) == pair.lane_of(2) == "Odd")
             expect("new keys", len(kernel_keys(rack) - before), 4)
-        with checks.that("the engine services restart during the call"), call.losing():
+        with checks.that("the engine services restart during the call, and end no session"), call.losing():
             before = kernel_keys(rack)
+            handshakes = last_handshakes(rack)
             for host in rack.hosts:
                 host.signal("engines", signal.SIGKILL)
                 host.start("engines")
             pair.go_on(3)
             expect("keys", kernel_keys(rack), before)
+            expect("handshakes", last_handshakes(rack), handshakes)
     encrypted = [packet for packet in packets if packet.port in LANE_PORTS]
     audio = [packet for packet in encrypted if len(packet.body) == ENCRYPTED_BYTES + 16 * is_ipv6]
     print(f"          {len(packets)} packets were recorded, {len(audio)} of them of the call", flush=True)
@@ -399,8 +417,7 @@ def check_no_way_back(rack: Rack, checks: Checks, pair: Pair, call: Call) -> Non
         expect("clear packets", count_clear(packets), 0)
     with checks.that("no log and no report has a private key"):
         text = json.dumps(pair.seen) + "".join((host.folder / "engines.log").read_text() for host in rack.hosts)
-        # The kernel changes the first and the last byte of a key.
-        keys = [base64.b64decode(key)[3:-2] for key in kernel_keys(rack, "private-key")]
+        keys = [base64.b64decode(key) for key in kernel_keys(rack, "private-key")]
         forms = [form for key in keys for form in (key.hex(), base64.b64encode(key).decode(), str(list(key))[1:-1])]
         expect("forms of a key", (len(keys), sum(form in text for form in forms)), (4, 0))
 
@@ -433,8 +450,31 @@ def encrypted(kind: type[Host], rack: Rack, checks: Checks) -> None:
         expect("what is left", [line for line in rest.splitlines() if "palisade-wg" in line or "lookup 7103" in line], [])
 
 
+def cluster(rack: Rack, checks: Checks) -> None:
+    """Whole hosts, which exchange their keys through the log."""
+    call = call_through_clear_tunnel(rack)
+    first = rack.hosts[0]
+    with checks.that("control: the clear tunnel shows the call"):
+        with recording() as packets:
+            call.go_on(2)
+        expect("the call is seen", any(VOICE in packet.body for packet in packets), True)
+    with checks.that("with the default setting, the hosts change over during the call"), call.losing():
+        first.palisade("network tunnels --encrypt public")
+        wait("all tunnels are encrypted", lambda: tunnel_states(rack) == {"encrypted"}, pause=2)
+    with recording() as packets, checks.that("they replace all keys during the call"), call.losing():
+        before = kernel_keys(rack)
+        first.palisade("network tunnels --rotate")
+        wait("no old key is left", lambda: before.isdisjoint(kernel_keys(rack)), pause=2)
+        expect("the tunnels", tunnel_states(rack), {"encrypted"})
+    audio = [packet for packet in packets if packet.port in LANE_PORTS and len(packet.body) == ENCRYPTED_BYTES]
+    print(f"          {len(packets)} packets were recorded, {len(audio)} of them of the call", flush=True)
+    with checks.that("meanwhile no byte of the call was on the wire"):
+        expect("clear packets", count_clear(packets), 0)
+        expect("the call was recorded", bool(audio), True)
+
+
 LABS: dict[str, Callable[[Rack, Checks], None]] = {
-    "lacking": lacking, "ipv4": partial(encrypted, PublicHost), "ipv6": partial(encrypted, PublicHost6)}
+    "lacking": lacking, "ipv4": partial(encrypted, PublicHost), "ipv6": partial(encrypted, PublicHost6), "cluster": cluster}
 
 
 def has_wireguard() -> bool:
@@ -473,7 +513,7 @@ def main() -> int:
             return play(options)
         command = [sys.executable, "-B", __file__, "--palisade", str(options.palisade.resolve()), "--dir", str(options.dir), "--labs"]
         here = 0 if has_wireguard() else subprocess.run([*command, "lacking"], check=False).returncode
-        return max(here, run_under_debian([*command, "ipv4", "ipv6"], options.dir / "debian-kernel", options.dir / "test-encryption"))
+        return max(here, run_under_debian([*command, "ipv4", "ipv6", "cluster"], options.dir / "debian-kernel", options.dir / "test-encryption"))
     except SetupError as error:
         print(f"cannot run: {error}", file=sys.stderr)
         return 2

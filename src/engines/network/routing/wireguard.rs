@@ -1,6 +1,6 @@
 //! The WireGuard devices below the tunnels, the routes into them, and the probes through them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
@@ -77,6 +77,11 @@ impl KeyPair {
         getrandom::fill(&mut private)
             .map_err(|error| io::Error::other(error.to_string()))
             .doing("make a key")?;
+        // The kernel keeps a key with these bits (RFC 7748). It takes the same key without them for
+        // a new one, and ends all sessions.
+        private[0] &= 0b1111_1000;
+        private[31] &= 0b0111_1111;
+        private[31] |= 0b0100_0000;
         let (input, mut writer) = io::pipe().doing("make a key")?;
         writeln!(writer, "{}", BASE64.encode(&private)).doing("make a key")?;
         drop(writer);
@@ -104,7 +109,8 @@ impl Layout {
             let key = peer.keys.iter().find(|key| Lane::of(key.generation) == lane)?;
             let key = BASE64.encode(&key.public);
             let endpoint = SocketAddr::new(peer.address, lane.port());
-            Some(format!("[Peer]\nPublicKey = {key}\nAllowedIPs = {}\nEndpoint = {endpoint}\n", peer.address))
+            let allowed = IpNet::from(peer.address);
+            Some(format!("[Peer]\nPublicKey = {key}\nAllowedIPs = {allowed}\nEndpoint = {endpoint}\n"))
         };
         self.peers.iter().filter_map(section).collect()
     }
@@ -246,22 +252,33 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
     }
     // The route to a peer's address leads through the host's link, and not through this device.
     set(&format!("ipv4/conf/{name}/rp_filter"), "2");
-    let mut command = program::command("wg");
-    program::write_to(
-        "wg",
-        command.args(["syncconf", &name, "/dev/stdin"]),
-        &CallContext::default(),
-        |input| {
-            let private = BASE64.encode(&pair.private);
-            let port = pair.lane().port();
-            let text = format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n");
-            input.write_all((text + &layout.peers_of(pair.lane())).as_bytes())
-        },
-    )?;
+    let private = BASE64.encode(&pair.private);
+    let port = pair.lane().port();
+    let peers = layout.peers_of(pair.lane());
+    configure(&name, &format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n{peers}"))?;
     if is_new {
         ip(&format!("link set dev {name} alias {alias} up"))?;
     }
     Ok(is_new)
+}
+
+/// Leaves a device alone that has this configuration: while `wg` writes one, each peer has no
+/// allowed address for a moment, and its packets are dropped.
+fn configure(device: &str, wanted: &str) -> Result<(), Problem> {
+    let context = CallContext::default();
+    let present = program::run(program::command("wg").args(["showconf", device]), &context)?;
+    if sections(&present) == sections(wanted) {
+        return Ok(());
+    }
+    let mut command = program::command("wg");
+    command.args(["syncconf", device, "/dev/stdin"]);
+    program::write_to("wg", &mut command, &context, |input| input.write_all(wanted.as_bytes()))
+}
+
+/// The lines of each section of a configuration, whatever their order.
+fn sections(configuration: &str) -> BTreeSet<BTreeSet<&str>> {
+    let sections = configuration.split("[Peer]");
+    sections.map(|section| section.lines().filter(|line| !line.is_empty()).collect()).collect()
 }
 
 /// It is made again whenever a key changes, which forgets all earlier answers.
