@@ -3,6 +3,7 @@
 
 pub(crate) mod audio;
 pub(crate) mod bridges;
+mod call_packets;
 pub(crate) mod challenges;
 pub(crate) mod classifier;
 pub(crate) mod deadline;

@@ -3,7 +3,6 @@
 
 mod segments;
 
-use std::io::Write;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -13,10 +12,8 @@ use pcap::{Active, Capture, Direction, Linktype};
 
 use self::segments::{Answers, PATH};
 use super::netlink::{self, Link};
-use super::ports;
-use crate::context::CallContext;
+use super::{nftables, ports};
 use crate::problem::{IoContext, failed, missing};
-use crate::program;
 
 /// The most devices that are listened on. Those that lead outside come first.
 const MAX_DEVICES: usize = 64;
@@ -65,7 +62,7 @@ impl Responder {
                 |own| failed(format!("cannot listen: {own}")),
             ));
         }
-        nft(&(removal(table) + &script(table, &addresses, &answers)))?;
+        nftables::run(&(removal(table) + &script(table, &addresses, &answers)))?;
         let (captures, answers) =
             (captures.into_iter().flatten().collect(), Answers::new(addresses, answers));
         Ok(Self { captures, answers, began: Instant::now() })
@@ -93,16 +90,7 @@ pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
 
 /// Removes the rules of an order.
 pub(crate) fn end(table: &str) -> Result<(), Problem> {
-    nft(&removal(table))
-}
-
-fn nft(script: &str) -> Result<(), Problem> {
-    program::write_to(
-        "nft",
-        program::command("nft").args(["--file", "-"]),
-        &CallContext::default(),
-        |input| input.write_all(script.as_bytes()),
-    )
+    nftables::run(&removal(table))
 }
 
 fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::Error> {

@@ -4,21 +4,19 @@
 mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use engine_protocol::{FilterReport, Guard};
+use engine_protocol::{FilterReport, Guard, with_usual_sip_ports};
 use log_format::event::{Filtered, Opening, PacketsFiltered, Problem, Protocol};
 use log_format::ids::VpsId;
 
 use super::nftables::{self, Family};
 use super::routing::flows;
 use super::{name_servers, sockets};
-use crate::context::CallContext;
 use crate::problem::IoContext;
-use crate::program;
 use crate::records::{self, held};
 
 /// The file in the service's folder with the last [`Guard`] that has guests.
@@ -84,7 +82,7 @@ impl GuardTables {
 
     pub(crate) fn remove(&self) -> Result<(), Problem> {
         if FAMILIES.into_iter().any(|family| self.is_loaded(family)) {
-            run(&FAMILIES.map(|family| rules::removal(family, &self.table)).concat())?;
+            nftables::run(&FAMILIES.map(|family| rules::removal(family, &self.table)).concat())?;
         }
         records::remove(&self.record).doing("remove the record of what guests may reach")
     }
@@ -103,7 +101,7 @@ impl GuardTables {
         }
         let removals = FAMILIES.map(|family| rules::removal(family, &self.table));
         let removal = if state.must_forget { removals.concat() } else { String::new() };
-        run(&format!("{removal}{script}"))?;
+        nftables::run(&format!("{removal}{script}"))?;
         state.loaded = script;
         state.must_forget = false;
         Ok(())
@@ -145,9 +143,9 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
     let mut connections = flows::established().unwrap_or_default();
     connections.retain(|(_, to)| guard.hosts.contains(&to.ip()) && !is_forwarded(to));
     connections.extend(sockets::accepted_connections());
+    let sip_ports = with_usual_sip_ports(guard.sip_ports.iter().copied());
     connections.retain(|(from, to)| {
-        let is_sip =
-            guard.sip_ports.iter().chain([&rules::USUAL_SIP_PORTS]).any(|ports| ports.has(to.port()));
+        let is_sip = sip_ports.iter().any(|ports| ports.has(to.port()));
         guests.contains(from) && !is_sip && !guard.console_ports.contains(&to.port())
     });
     BTreeSet::from_iter(connections).into_iter().take(MAX_IN_USE).collect()
@@ -156,14 +154,6 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
 fn openings(guard: &Guard) -> Vec<&[Opening]> {
     let all = guard.networks.iter().map(|network| network.reaches.as_slice());
     all.filter(|reaches| !reaches.is_empty()).collect()
-}
-
-fn run(script: &str) -> Result<(), Problem> {
-    let context = CallContext::default();
-    program::write_to("nft", program::command("nft").args(["--file", "-"]), &context, |input| {
-        input.write_all(script.as_bytes())
-    })?;
-    Ok(())
 }
 
 /// Reads source, destination and port from a key. The kernel pads a port to four bytes.

@@ -1,14 +1,20 @@
-//! Lists chains and elements of nftables over netlink. With hundreds of servers, a call of `nft`
-//! would take too long to be made every second.
+//! Changes the rules of nftables through `nft`, and lists chains and elements over netlink. With
+//! hundreds of servers, a listing by `nft` would take too long to be made every second.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::fs::File;
+use std::io::{self, Seek, Write};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use log_format::event::Problem;
+use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::net::netlink::NETFILTER;
 
 use super::netlink::{NLM_F_DUMP, attribute, attributes, query, read_string};
+use crate::context::CallContext;
+use crate::problem::IoContext;
+use crate::program;
 
 // These constants are from linux/netfilter/nf_tables.h. A message's type begins with 10, the number
 // of nftables among the parts of netfilter.
@@ -63,6 +69,21 @@ impl Chain {
     pub(super) fn has_comment(&self, comment: &str) -> bool {
         self.notes.contains(comment)
     }
+}
+
+/// Runs commands of `nft`. They are kept in memory, so that no repair waits for a busy disk.
+pub(super) fn run(script: &str) -> Result<(), Problem> {
+    if script.is_empty() {
+        return Ok(());
+    }
+    let write = || -> io::Result<File> {
+        let mut file = File::from(memfd_create("rules", MemfdFlags::CLOEXEC)?);
+        file.write_all(script.as_bytes())?;
+        file.rewind().map(|()| file)
+    };
+    let input = write().doing("write rules for nftables")?;
+    program::run(program::command("nft").args(["--file", "-"]).stdin(input), &CallContext::default())
+        .map(drop)
 }
 
 /// The chains of a table of the family `netdev`, by name.

@@ -10,7 +10,6 @@ mod rules;
 pub(crate) mod tunnels;
 mod wireguard;
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -136,9 +135,7 @@ impl Kernel {
         if script == self.script && (!is_checked || list() == self.listing) {
             return Ok(());
         }
-        program::write_to("nft", program::command("nft").args(["--file", "-"]), &context, |input| {
-            input.write_all(script.as_bytes())
-        })?;
+        nftables::run(&script)?;
         (self.script, self.listing) = (script, list());
         if let Err(error) = flows::end_outdated(routing) {
             tracing::warn!(%error, "connections from before a forward keep their address and port");

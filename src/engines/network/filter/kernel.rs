@@ -1,21 +1,17 @@
 //! Compares the kernel's chains and queues with the rules of the ports, and changes what differs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{self, Seek, Write};
+use std::fs;
 
 use engine_protocol::Isolation;
 use log_format::event::Problem;
-use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::bandwidth;
 use super::rules::{self, CardId, ISOLATION_CHAIN, PortRules, Table};
-use crate::context::CallContext;
 use crate::network::netlink::{self, Link};
 use crate::network::nftables::{self, Chain};
 use crate::network::ports;
 use crate::problem::IoContext;
-use crate::program;
 
 /// The first version of Linux with the hook `egress`.
 const EGRESS_SINCE: [u32; 2] = [5, 16];
@@ -63,7 +59,7 @@ impl Kernel {
                 script.extend([rules.detach(), rules.load(&port.name)]);
             }
         }
-        run(&script)?;
+        nftables::run(&script)?;
         wanted.iter().try_for_each(|(rules, port)| bandwidth::lift(rules, &port.name, &self.links))
     }
 
@@ -84,7 +80,9 @@ impl Kernel {
             }
         }
         others.retain(|id, _| self.chains.get(&id.name("sent")).is_none_or(|chain| !exists(&chain.device)));
-        run(&String::from_iter(others.iter().map(|(id, chains)| rules::removal(&self.table, id, chains))))?;
+        nftables::run(&String::from_iter(
+            others.iter().map(|(id, chains)| rules::removal(&self.table, id, chains)),
+        ))?;
         let queues: BTreeSet<_> = wanted.iter().map(CardId::queue).collect();
         let is_left = |link: &&Link| {
             bandwidth::port_of(link, &self.table).is_some_and(|port| !exists(port))
@@ -96,24 +94,9 @@ impl Kernel {
     /// Removes the table and all queues.
     pub(crate) fn remove_all(&self) -> Result<(), Problem> {
         if !self.chains.is_empty() {
-            run(&format!("delete table netdev {}\n", self.table))?;
+            nftables::run(&format!("delete table netdev {}\n", self.table))?;
         }
         let mut queues = self.links.iter().filter(|link| bandwidth::port_of(link, &self.table).is_some());
         queues.try_for_each(ports::remove)
     }
-}
-
-/// Runs commands of `nft`. They are kept in memory, so that no repair waits for a busy disk.
-fn run(script: &str) -> Result<(), Problem> {
-    if script.is_empty() {
-        return Ok(());
-    }
-    let write = || -> io::Result<File> {
-        let mut file = File::from(memfd_create("rules", MemfdFlags::CLOEXEC)?);
-        file.write_all(script.as_bytes())?;
-        file.rewind().map(|()| file)
-    };
-    let input = write().doing("write the filters of the ports")?;
-    program::run(program::command("nft").args(["--file", "-"]).stdin(input), &CallContext::default())
-        .map(drop)
 }

@@ -4,22 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::IpAddr;
 
-use engine_protocol::{Guard, GuardedNetwork};
+use engine_protocol::{Guard, GuardedNetwork, with_usual_sip_ports};
 use ipnet::IpNet;
 use log_format::event::{OpenPorts, OpenTarget, Opening, PortRange};
 
+use crate::network::call_packets::{media_rules, sip_rule};
 use crate::network::nftables::Family;
 
 /// The private, shared and link-local ranges.
 const PRIVATE: [&str; 6] =
     ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"];
-/// The ports of TCP that count as SIP besides those of the settings: 5080 and 5160 are common too.
-pub(super) const USUAL_SIP_PORTS: PortRange = PortRange { first: 5_060, last: 5_199 };
-/// How a SIP message can begin.
-const SIP_STARTS: [&[u8; 4]; 15] = [
-    b"SIP/", b"INVI", b"ACK ", b"BYE ", b"CANC", b"OPTI", b"REGI", b"NOTI", b"SUBS", b"MESS", b"INFO",
-    b"PRAC", b"UPDA", b"REFE", b"PUBL",
-];
 const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
 const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
 /// How many kinds of dropped packets of one guest are noted.
@@ -34,15 +28,15 @@ pub(super) fn removal(family: Family, table: &str) -> String {
 pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[IpAddr]) -> String {
     let is_ipv4 = family == Family::Ipv4;
     let of_family = |ipv4: &str, ipv6: &str| if is_ipv4 { ipv4.to_owned() } else { ipv6.to_owned() };
-    let starts = SIP_STARTS.map(|start| format!("{:#x}", u32::from_be_bytes(*start)));
-    let sip_ports = guard.sip_ports.iter().chain([&USUAL_SIP_PORTS]);
+    let sip_ports = with_usual_sip_ports(guard.sip_ports.iter().copied());
     let console = list(&guard.console_ports).map(|ports| format!("tcp dport {ports} accept\n"));
     let hep = guard.hep_port.map(|port| format!("udp dport {port} accept\n"));
     let sets = sets(family, guard, resolvers);
     let words = [
         ("$SETS", declarations(&sets, true)),
         ("$SIP_PORTS", list(sip_ports).unwrap_or_default()),
-        ("$SIP_STARTS", list(starts).unwrap_or_default()),
+        ("$ACCEPT_SIP", sip_rule("accept")),
+        ("$ACCEPT_MEDIA", media_rules("accept")),
         ("$SERVED", console.into_iter().chain(hep).collect()),
         ("$FORWARDS", forwards(family, guard)),
         ("$OPEN_HOSTS", openings(family, guard, Opening::leads_to_hosts)),

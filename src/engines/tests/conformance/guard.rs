@@ -14,6 +14,8 @@ const ATTEMPT: Duration = Duration::from_millis(100);
 const TEXT: &[u8] = b"anything else";
 const SIP: &[u8] = b"OPTIONS sip:phone SIP/2.0\r\n\r\n";
 const RTP: &[u8] = b"\x80\x08\x00\x01\x00\x00\x00\xa0\x12\x34\x56\x78";
+/// The first packet of a fax by T.38, which has no signal yet.
+const FAX: &[u8] = b"\x00\x00\x01\x00\x00\x00";
 /// A call of ONC RPC whose id looks like RTP.
 const RPC: &[u8] = b"\x80\x08\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02";
 /// Services at the guest's own host, and behind it: at another host and in a private network.
@@ -171,6 +173,7 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     assert!(!lab.carries(&lab.host, "10.9.0.254:2049", RPC));
     assert!(!lab.carries(outside, "198.51.100.2:5060", SIP));
     assert!(!lab.carries(outside, "192.168.7.2:20000", RTP));
+    assert!(!lab.carries(outside, "192.168.7.2:4000", FAX));
 
     let pbx = in_guest(&lab.host, 1, || UdpSocket::bind("0.0.0.0:5060").unwrap());
     let phone = outside.as_user(|| UdpSocket::bind("192.168.7.2:5062").unwrap());
@@ -178,6 +181,7 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     drop((pbx, phone));
     wait_until("a phone is answered", || lab.carries(outside, "192.168.7.2:5062", TEXT));
     wait_until("its audio may be sent first", || lab.carries(outside, "192.168.7.2:20000", RTP));
+    wait_until("and so may its fax", || lab.carries(outside, "192.168.7.2:4000", FAX));
     lab.is_closed(outside, "192.168.7.2:2222");
 
     // As after a failover, no phone at this address has been heard.

@@ -3,12 +3,12 @@
 
 use std::net::IpAddr;
 
-use data_encoding::HEXLOWER;
 use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{InboundPorts, OpenTo, PortRule};
 
 use super::{list, timed};
+use crate::network::call_packets::{SIP_RESPONSE, media_rules, raw_text, sip_rule};
 use crate::network::filter::access::Access;
 
 pub(super) const TEMPLATE: &str = include_str!("../inbound.nft");
@@ -35,21 +35,6 @@ const CROWDED: (usize, &str) = (1, "30s");
 /// No call uses these ports of UDP. NFS, IAX2, mDNS and LLMNR have requests that begin like RTP,
 /// and their ports are odd, while those of RTP are even.
 const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
-const SIP_RESPONSE: &str = "SIP/";
-/// The first four bytes of the requests of SIP.
-const SIP_REQUESTS: [&str; 14] = [
-    "ACK ", "BYE ", "CANC", "INFO", "INVI", "MESS", "NOTI", "OPTI", "PRAC", "PUBL", "REFE", "REGI", "SUBS",
-    "UPDA",
-];
-/// How the other datagrams of a call begin (RFC 7983): RTP and RTCP, STUN, ZRTP, DTLS, and the
-/// first 256 packets of T.38, each with the length of its data.
-const CALL_STARTS: [&str; 5] = [
-    "@th,64,8 & 0xc0 == 0x80",
-    "@th,96,32 0x2112a442",
-    "@th,96,32 0x5a525450",
-    "@th,64,8 20-25 @th,72,8 0xfe",
-    "@th,64,8 0 @th,80,8 != 0",
-];
 
 /// The first rules for what a guest sends: a datagram unlike RTP, one from a port below 8,192, and
 /// a SYN-ACK. Other RTP fails the first comparison of each, which takes no function call.
@@ -119,13 +104,7 @@ fn judging(ports: &InboundPorts, phones: &[IpAddr]) -> String {
 
 /// The rules that give the datagrams of a call this verdict.
 fn for_calls(verdict: &str) -> String {
-    let sip = list(SIP_REQUESTS.into_iter().chain([SIP_RESPONSE]).map(raw_text)).unwrap_or_default();
-    let others = CALL_STARTS.map(|start| format!("{start} {verdict}")).join("\n");
-    format!("{others}\n@th,64,32 {sip} {verdict}")
-}
-
-fn raw_text(text: &str) -> String {
-    format!("0x{}", HEXLOWER.encode(text.as_bytes()))
+    format!("{}\n{}", media_rules(verdict), sip_rule(verdict))
 }
 
 /// The words of the template that are the same for all servers.
