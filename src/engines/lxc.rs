@@ -23,6 +23,7 @@ mod lxcfs;
 mod mounts;
 pub(crate) mod report_socket;
 mod seccomp;
+pub(crate) mod user_limits;
 
 use std::fs::{self, File};
 use std::path::Path;

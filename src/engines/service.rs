@@ -190,6 +190,7 @@ fn allow_open_files() {
 /// runs there is ended first. The process must exit when this function returns.
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     allow_open_files();
+    crate::lxc::user_limits::lift();
     let pulse = Pulse::start().doing("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;

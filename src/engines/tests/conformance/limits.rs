@@ -107,14 +107,26 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
 }
 
 #[test]
-fn a_container_cannot_use_up_the_keys_of_another() {
+fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let perl = "cp /usr/bin/perl bin/perl; umask 022; chmod a+rx bin/perl
         cp --parents --dereference $(ldd /usr/bin/perl | grep -o '/[^ ]*') .";
-    host.ok(make_template(fence(1), "busybox"));
-    host.in_volume(1, perl);
-    host.start(1);
+    for number in [1, 2] {
+        host.ok(make_template(fence(number), "busybox"));
+        host.in_volume(number, perl);
+        host.start(number);
+    }
+
+    // Linux allows a user 128 instances. A child keeps them open.
+    let inotify_init = if cfg!(target_arch = "x86_64") { 294 } else { 26 };
+    let hold_instances = format!(
+        "perl -e 'print scalar grep {{ syscall({inotify_init}, 0) >= 0 }} 1..900;
+            close STDOUT; close STDERR; sleep 999 unless fork' </dev/null"
+    );
+    for number in [1, 2] {
+        assert_eq!(host.shell(number, &hold_instances), "900", "server {number}");
+    }
 
     let keyctl = if cfg!(target_arch = "x86_64") { 250 } else { 219 };
     let find_keys = format!("perl -e 'syscall({keyctl}, 0, -2, 0); print $!'");

@@ -1,0 +1,39 @@
+//! Lifts the limits that Linux counts for a user, and so for all containers together.
+//!
+//! One guest could use such a count up, and a neighbour's services would then fail to start. Each
+//! of these objects is also charged to the guest that makes it, so its memory limit bounds them.
+
+use std::fs;
+use std::path::Path;
+
+/// The highest value that all of the limits take.
+const HIGHEST: u64 = i32::MAX as u64;
+/// The files below `/proc/sys`. Network namespaces keep their limit, since much of their memory is
+/// charged to no cgroup.
+const LIMITS: [&str; 13] = [
+    "fs/epoll/max_user_watches",
+    "fs/fanotify/max_user_groups",
+    "fs/fanotify/max_user_marks",
+    "fs/inotify/max_user_instances",
+    "fs/inotify/max_user_watches",
+    "fs/pipe-user-pages-soft",
+    "user/max_cgroup_namespaces",
+    "user/max_ipc_namespaces",
+    "user/max_mnt_namespaces",
+    "user/max_pid_namespaces",
+    "user/max_time_namespaces",
+    "user/max_user_namespaces",
+    "user/max_uts_namespaces",
+];
+
+pub(crate) fn lift() {
+    for limit in LIMITS {
+        let file = Path::new("/proc/sys").join(limit);
+        let present = fs::read_to_string(&file).ok().and_then(|text| text.trim().parse::<u64>().ok());
+        // An older kernel lacks some. With 0 an administrator has switched a feature or its limit off.
+        let is_too_low = present.is_some_and(|present| (1..HIGHEST).contains(&present));
+        if is_too_low && let Err(error) = fs::write(&file, HIGHEST.to_string()) {
+            tracing::info!(limit, "containers share a limit of the kernel that cannot be lifted: {error}");
+        }
+    }
+}
