@@ -21,12 +21,16 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
+/// How long the task counts as failed after a refusal, so that its alert reaches a person.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(86_400);
 const MAX_REVOCATION_TIME: Duration = Duration::from_secs(120);
 
 pub(crate) struct RevocationTask {
     engines: Arc<EngineHost>,
     /// The due revocations that have failed, by serial number: their next attempt, and the reason.
     failed: BTreeMap<String, (Timestamp, String)>,
+    /// The last revocation that will not be tried again: until when it is shown, and why.
+    refused: Option<(Timestamp, String)>,
 }
 
 impl BackgroundTask for RevocationTask {
@@ -36,19 +40,25 @@ impl BackgroundTask for RevocationTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let now = self.engines.host.clocks.now().wall;
         let noting = self.note(now).await;
-        if let Some((account, noted)) = self.due(now)
-            && let Err(error) = self.revoke(account, noted.clone()).await
-        {
+        if let Some((account, noted)) = self.due(now) {
             let names = noted.names.join(", ");
-            let problem = one_line(&format!("cannot revoke a certificate for {names}: {error:#}"));
-            self.failed.insert(noted.serial, (now.after(RETRY_DELAY), problem));
+            let describe = |why: String| one_line(&format!("cannot revoke a certificate for {names}: {why}"));
+            match self.revoke(account, noted.clone()).await {
+                Ok(None) => {}
+                Ok(Some(refusal)) => self.refused = Some((now.after(REFUSAL_SHOWN), describe(refusal))),
+                Err(error) => {
+                    let problem = describe(format!("{error:#}"));
+                    self.failed.insert(noted.serial, (now.after(RETRY_DELAY), problem));
+                }
+            }
         }
         if let Err(error) = noting {
             let problem = format!("cannot read a server's certificate: {error:#}");
             return TaskOutcome::failed(Next::After(LOOK_EVERY), problem);
         }
         let next = Next::OnLogOrAfter(LOOK_EVERY);
-        match self.failed.values().next() {
+        self.refused.take_if(|(until, _)| *until <= now);
+        match self.failed.values().next().or(self.refused.as_ref()) {
             Some((_, problem)) => TaskOutcome::failed(next, problem.clone()),
             None => TaskOutcome::ok(next),
         }
@@ -57,7 +67,7 @@ impl BackgroundTask for RevocationTask {
 
 impl RevocationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, failed: BTreeMap::new() }
+        Self { engines, failed: BTreeMap::new(), refused: None }
     }
 
     async fn note(&self, now: Timestamp) -> anyhow::Result<()> {
@@ -87,7 +97,8 @@ impl RevocationTask {
         Some((views.compute.acme()?.clone(), due.into_iter().find(is_ready)?.clone()))
     }
 
-    async fn revoke(&self, account: AcmeSet, noted: CertificateNoted) -> anyhow::Result<()> {
+    /// Returns the reason if the certificate stays valid for good.
+    async fn revoke(&self, account: AcmeSet, noted: CertificateNoted) -> anyhow::Result<Option<String>> {
         let problem = if noted.directory == account.settings.directory {
             let key = self.engines.secrets.open(account.key, ACCOUNT_KEY.to_owned()).await?;
             let authority = self.engines.authority(&account.settings);
@@ -98,7 +109,9 @@ impl RevocationTask {
         };
         let CertificateNoted { subject, names, serial, .. } = noted;
         let problem = problem.as_deref().map(one_line);
-        self.report(CertificateCommand::Revoked(CertificateRevoked { subject, names, serial, problem })).await
+        let revoked = CertificateRevoked { subject, names, serial, problem: problem.clone() };
+        self.report(CertificateCommand::Revoked(revoked)).await?;
+        Ok(problem)
     }
 
     async fn report(&self, command: CertificateCommand) -> anyhow::Result<()> {
