@@ -6,7 +6,7 @@
 //! Weights only order the waiting, so the work ends on a busy host as well.
 
 use std::cell::Cell;
-use std::{fs, thread};
+use std::thread;
 
 use engine_protocol::Priority;
 use log_format::event::Problem;
@@ -27,11 +27,6 @@ pub(crate) const WEIGHTS: [(&str, &str, &str); 5] = [
     ("blkio", "io.bfq.weight", "10"),
     ("blkio", "blkio.bfq.weight", "10"),
 ];
-/// The work has the host's memory divided by this number, and at least the given bytes. Beyond that
-/// it loses its own page cache, and not that of a server.
-const MEMORY_DIVISOR_AND_MIN: (u64, u64) = (16, 1 << 30);
-/// The files for that bound in versions 2 and 1. Neither ends a process.
-const MEMORY_FILES: [&str; 2] = ["memory.high", "memory.soft_limit_in_bytes"];
 
 thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
@@ -68,14 +63,11 @@ pub(crate) fn prefix() -> Vec<String> {
     if !IS_BACKGROUND.get() {
         return Vec::new();
     }
-    let meminfo = fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let kibibytes = meminfo.split_whitespace().nth(1).and_then(|word| word.parse::<u64>().ok());
-    let (divisor, least) = MEMORY_DIVISOR_AND_MIN;
-    let bound = ((kibibytes.unwrap_or(0) << 10) / divisor).max(least).to_string();
     // Work that gets no cgroup still has its nice value.
     let cgroup = Cgroup::provide(CGROUP_NAME);
     lower_weights(&cgroup);
-    MEMORY_FILES.iter().for_each(|file| cgroup.set(file, &bound));
+    // Beyond such a bound one large job stalls all others, and a cgroup keeps one until the next boot.
+    cgroup.set("memory.high", "max");
     cgroup.prefix().into()
 }
 

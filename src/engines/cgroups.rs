@@ -10,6 +10,8 @@ pub(crate) const JOIN_SCRIPT: &str =
 /// The controllers, by their names in versions 1 and 2.
 const CONTROLLERS: [(&str, &str); 4] =
     [("cpu", "+cpu"), ("blkio", "+io"), ("memory", "+memory"), ("pids", "+pids")];
+/// The highest weight for the processor in version 2: that of a hundred servers.
+const HIGHEST_WEIGHT: &str = "10000";
 
 /// A cgroup: one folder in version 2, and one for each controller in version 1.
 pub(crate) struct Cgroup(Vec<PathBuf>);
@@ -60,6 +62,16 @@ impl Cgroup {
     /// Removes the cgroup, unless it has a process.
     pub(crate) fn remove(&self) {
         self.0.iter().for_each(|folder| drop(fs::remove_dir(folder)));
+    }
+}
+
+/// Moves this process into a cgroup that comes before all servers. In version 2 its nice value
+/// counts only beside the other processes of its unit.
+pub(crate) fn precede_servers(name: &str) {
+    if is_unified() {
+        let cgroup = Cgroup::provide(name);
+        cgroup.set("cpu.weight", HIGHEST_WEIGHT);
+        cgroup.set("cgroup.procs", "0");
     }
 }
 

@@ -116,6 +116,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
         rustix::process::setpriority_process(None, NICENESS),
         mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT),
     );
+    crate::cgroups::precede_servers("palisade.fence-agent");
     let socket = directory.join(SOCKET);
     let listener = records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
     let listener = listener.doing("open the fence agent's socket")?;

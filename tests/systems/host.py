@@ -97,6 +97,11 @@ def guest(program: Path, image: Path) -> None:
         print(f"ok     three backups and a restore on {store}", flush=True)
 
 
+def priorities() -> None:
+    send({"/root/priorities.sh": SOURCE / "tests/systems/priorities.sh"})
+    print(sh("bash /root/priorities.sh"), flush=True)
+
+
 def reboot() -> None:
     """After `guest`. A small server in each loop pool shows that its data is back, too."""
     for store in POOLS:

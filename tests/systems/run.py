@@ -5,6 +5,7 @@ steps, which run in this order:
   stores, conformance  these tests of src/engines
   telephone            the reference guest on three hosts with OpenZFS: copies, moves, a bad neighbour in its VLAN
   guest                the packaged units; the reference guest is backed up and restored on btrfs and OpenZFS
+  priorities           after `guest`: Palisade comes before busy guests, and a large job stalls no copy
   reboot               after `guest`: pools and servers come back
 """
 
@@ -21,7 +22,7 @@ import host
 import machine
 import suites
 
-USUAL = ["stores", "conformance", "guest", "reboot"]
+USUAL = ["stores", "conformance", "guest", "priorities", "reboot"]
 
 
 def options() -> argparse.Namespace:
@@ -58,12 +59,14 @@ def main() -> int:
         "conformance": lambda: suites.engines("conformance", given.only),
         "telephone": lambda: suites.telephone(given.palisade, given.guest, given.hosts, given.only),
         "guest": lambda: host.guest(given.palisade, given.guest),
+        "priorities": host.priorities,
         "reboot": host.reboot,
     }
     for name in set(given.steps) - set(steps):
         sys.exit(f"'{name}' is not a step; use {', '.join(steps)}")
-    if "reboot" in given.steps and "guest" not in given.steps and not given.attach:
-        sys.exit("the step reboot needs the servers of the step guest; name both")
+    for name in {"priorities", "reboot"} & set(given.steps):
+        if "guest" not in given.steps and not given.attach:
+            sys.exit(f"the step {name} needs the host of the step guest; name both")
     subprocess.run([machine.HERE / "build.sh", machine.BUILT], check=True)
     # Three hosts and a working telephone system fill one emulated processor. But with two, QEMU 7.2 can crash
     # a kernel that patches its own code, so no other step gets them.

@@ -14,7 +14,7 @@ use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 
 use super::Container;
 use super::cgroup::Cgroups;
-use crate::cgroups::{MOUNT, find_controller};
+use crate::cgroups::{MOUNT, find_controller, set_if_present};
 use crate::engine::InstanceDir;
 use crate::limits::Limits;
 use crate::problem::{IoContext, failed};
@@ -25,6 +25,9 @@ const MAX_SEARCHED_ENTRIES: usize = 256;
 const PROCESS_FILE: &str = "pids.max";
 const MEMORY_FILE_V1: &str = "memory.limit_in_bytes";
 const MEMORY_FILE_V2: &str = "memory.max";
+/// The kernel reclaims other memory first, such as the page cache of a backup, while a guest uses
+/// less than its limit divided by this. Hosts overcommit, so all of it could not be promised.
+const PROTECTED_MEMORY_DIVISOR: u64 = 4;
 /// Version 1 limits the sum of memory and swap.
 const SWAP_FILE_V1: &str = "memory.memsw.limit_in_bytes";
 const SWAP_FILE_V2: &str = "memory.swap.max";
@@ -116,6 +119,8 @@ pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
         }
     });
     let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
+    let protected = limits.memory_bytes / PROTECTED_MEMORY_DIVISOR;
+    set_if_present(&memory.folder.join("memory.low"), &protected.to_string());
     let io = Cgroup::of(&cgroups, "blkio").and_then(|blkio| blkio.limit_io(&limits));
     processes.and(memory.limit_memory(place, &limits)).and(io)
 }
