@@ -391,7 +391,7 @@ def check_wire(rack: Rack, checks: Checks, pair: Pair, call: Call) -> None:
         expect("ports of the call", {packet.port for packet in audio}, set(LANE_PORTS))
     with checks.that("its packets had the mark for voice, and the long ones had none"):
         expect("marks", {packet.tos for packet in audio}, {EXPEDITED << 2})
-        expect("other marks", {packet.tos for packet in encrypted if len(packet.body) > 1000}, {0})
+        expect("other marks", {packet.tos for packet in packets if len(packet.body) > 1000}, {0})
     with checks.that("only IPv6 had fragments on the wire"):
         expect("fragments", any(packet.is_fragment for packet in packets), is_ipv6)
 

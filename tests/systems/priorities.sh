@@ -29,32 +29,33 @@ start_in() {
 # Each loop waits for the file `go`, so that all start on an idle machine.
 start_loop_in() { start_in "$1" sh -c 'read -r _ <go; while :; do :; done'; }
 
-# share_of CGROUP: the percentage of a processor that a busy loop gets there, beside the guests.
+# share_of CGROUP: sets `share` to the percentage of a processor that it gets with a busy loop, beside the guests.
+# Meanwhile it starts no program, which would wait for its turn.
 share_of() {
-    local loop number before after
+    local number before after began
     for number in $(seq 100); do
         mkdir "$top/busy-guest-$number"
         start_loop_in "$top/busy-guest-$number"
     done
     start_loop_in "$1"
-    loop=$!
     sleep 2
     exec 3<>go
     seq 101 >&3
     read -rt 3 _ <>never || true
-    read -r before _ <"/proc/$loop/schedstat"
+    read -r _ before <"$1/cpu.stat"
+    began=${EPOCHREALTIME/./}
     read -rt 10 _ <>never || true
-    read -r after _ <"/proc/$loop/schedstat"
+    read -r _ after <"$1/cpu.stat"
+    share=$((100 * (after - before) / (${EPOCHREALTIME/./} - began)))
     clean_up
     exec 3<&-
-    share=$(((after - before) / 100000000))
 }
 
 # back_up: the seconds that a backup of 5 MiB takes.
 back_up() {
     palisade server exec small -- dd if=/dev/urandom of=/root/new bs=1M count=5 2>/dev/null
     local began=$SECONDS
-    timeout 60 palisade backup job run small >/dev/null || fail "a copy stands still $1"
+    timeout 60 palisade backup job run small >/dev/null 2>&1 || fail "a copy stands still $1"
     echo "ok     a copy takes $((SECONDS - began)) s $1"
 }
 
