@@ -22,10 +22,11 @@ def proofs(lab: Lab) -> None:
     with lab.that("every host shows the console's certificate, also after two refused nonces"):
         lab.refusals = [(400, "badNonce", {})] * 2
         add_console(lab)
-    with lab.that("a server gets one name by HTTP, since the hook lacks its zone, and one by DNS"):
+    with lab.that("a server with closed ports gets one name by HTTP, since the hook lacks its zone, and one by DNS"):
         lab.install_hook()
         lab.do(f"{lab.acme} --dns-hook dns")
         lab.point(PBX, lab.create("pbx", SMALL, host="h2"))
+        lab.do("server ports pbx --close-others")
         for name in (PBX, "pbx.example.net"):
             lab.do(f"certificate add {name} --for pbx")
         expect("its state", lab.listed(PBX)["state"], "installed")

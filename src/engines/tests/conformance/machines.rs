@@ -6,7 +6,10 @@ use std::process::{Command, Stdio};
 
 use engine_protocol::Reply::{Answered, Silent, Unknown};
 use engine_protocol::{Ask, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
-use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, Virtualization};
+use log_format::event::{
+    AddressFilter, Filtered, InboundPorts, PortRange, PortRule, ProblemCode, Protocol, StoreKind,
+    Virtualization, VpsOption,
+};
 
 use crate::fitness::check;
 use crate::host::{
@@ -94,6 +97,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
 
     its_filter_follows_its_options(&host, &in_guest);
+    its_closed_port_admits_only_the_named(&host);
     // The questions must leave the deadline on the port.
     renew(&host, HOUR, &[1]);
     it_is_asked_for_sip_by_a_host_without_an_address(&host, &in_guest);
@@ -177,6 +181,22 @@ fn its_filter_follows_its_options(host: &Host, in_guest: &dyn Fn(&str) -> String
     wait_until("its own address works", || host.reaches("10.9.0.1"));
     reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
     wait_until("the foreign address passes", || host.reaches("10.9.0.99"));
+}
+
+fn its_closed_port_admits_only_the_named(host: &Host) {
+    let open_shell_to = |source: &str| {
+        let from = vec![source.parse().unwrap()];
+        let rules = vec![PortRule { protocol: Protocol::Tcp, ports: PortRange::single(23), from }];
+        let mut definition = in_mode(host, 1, AddressFilter::Off);
+        definition.options.push(VpsOption::Ports(InboundPorts { rules, closes_others: true }));
+        reconfigure(host, 1, definition);
+    };
+    open_shell_to("192.0.2.0/24");
+    wait_until("a ping is answered", || host.reaches("10.9.0.1"));
+    assert_eq!(in_machine(host, "echo reached"), "");
+    open_shell_to("10.9.0.254");
+    wait_until("the named address reaches it", || in_machine(host, "echo reached") == "reached\n");
+    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
 }
 
 #[test]
