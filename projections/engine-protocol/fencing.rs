@@ -2,8 +2,10 @@
 //! [`agent`] has the agent's rules. See docs/internals/fencing.md.
 
 pub mod agent;
+pub mod budget;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::Not;
 use std::time::Duration;
 
 use log_format::event::{GuestPath, Mac};
@@ -13,6 +15,11 @@ use serde::{Deserialize, Serialize};
 /// How long a frame from the gateway, or a majority, keeps a server on the network. The classifier
 /// `palisade_lease.c` has the same figure.
 pub const GATEWAY_LEASE: Duration = Duration::from_secs(4);
+/// A server is mute once it has got requests for so long, without a longer pause than
+/// [`REQUESTS_PAUSE`], and none of its programs has sent anything. The classifier has both figures.
+pub const MUTE_AFTER: Duration = Duration::from_secs(20);
+/// SIP repeats a request at least every 4 s.
+pub const REQUESTS_PAUSE: Duration = Duration::from_secs(6);
 /// The most networks that a host probes. Each takes one of a bridge's 1,024 ports.
 pub const MAX_PROBED_NETWORKS: usize = 512;
 /// The most servers of other hosts that a host asks for, or claims, at once.
@@ -56,6 +63,23 @@ pub struct Orders {
     pub networks: Vec<ProbedNetwork>,
     /// The servers of other hosts that it asks for, or claims.
     pub watched: Vec<Watched>,
+    /// The telephone systems of other hosts for which it stands by.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sip_targets: Vec<SipTarget>,
+}
+
+/// Where a standby asks a server by SIP.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SipTarget {
+    /// The server.
+    pub vps: VpsId,
+    /// Its host.
+    pub holder: HostId,
+    /// The name of the network whose gateway fences it.
+    pub network: String,
+    /// Its address there, and its port for SIP over UDP.
+    pub address: SocketAddr,
 }
 
 /// A network that a host probes.
@@ -74,6 +98,12 @@ pub struct ProbedNetwork {
     pub guest: ipnet::IpNet,
     /// The other hosts that should be heard there now.
     pub peers: Vec<HostId>,
+    /// Whether no other host could take a server over there. No frame leaves the host then.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_unshared: bool,
+    /// Whether this host runs no server there.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_unused: bool,
 }
 
 /// What an agent does about a server of another host.
@@ -129,6 +159,10 @@ pub struct Findings {
     pub paths: Vec<(String, GuestPath)>,
     /// The servers that it asks for, or claims for a takeover.
     pub sightings: Vec<Sighting>,
+    /// The networks of `paths` whose gateway answers no probe, although nothing says that the
+    /// uplink is lost.
+    #[serde(default)]
+    pub outvoted: Vec<String>,
 }
 
 /// What the kernel knows of a server that its gateway fences. Times are those of the boot clock,
@@ -141,11 +175,23 @@ pub struct Gate {
     pub renewed_at: Duration,
     /// When the last claim arrived.
     pub claimed_at: Duration,
+    /// Since when it gets requests, and its programs send nothing.
+    pub asked_since: Duration,
+    /// When it last got a request.
+    pub asked_at: Duration,
 }
 
 impl Gate {
     /// Whether the server's ports pass frames.
     pub fn is_open(&self, now: Duration) -> bool {
         self.claimed_at < self.renewed_at && now < self.renewed_at + GATEWAY_LEASE
+    }
+
+    /// Whether the server serves nobody although it is asked. Once its lease has ended it gets no
+    /// requests, so it stays as it was then.
+    pub fn is_mute(&self) -> bool {
+        !self.asked_since.is_zero()
+            && self.asked_since + MUTE_AFTER <= self.asked_at
+            && self.renewed_at < self.asked_at + REQUESTS_PAUSE
     }
 }

@@ -73,6 +73,27 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
 }
 
 #[test]
+fn hung_servers_fail_over_and_those_that_serve_stay() {
+    let set_up =
+        ["start_agents", "speak_sip", "connect_phones", "create", "set_defaults", "copy_now", "look"];
+    let mut seen = BTreeSet::new();
+    for (seed, kind) in (1..=6).map(|seed| (seed, "freeze_host")).chain([(1, "drop_probes")]) {
+        let verdict = judge(&in_order(&[set_up.as_slice(), &[kind]].concat(), seed));
+        let lines = verdict.lines.join("\n");
+        assert_eq!(verdict.findings, [].into(), "{lines}");
+        let has_left = lines.contains("takeover of") || lines.contains("move of");
+        let faults = ["all processes of", "but the fence agent", "Palisade's processes", "drops the probes"];
+        seen.extend(faults.into_iter().filter(|fault| lines.contains(fault)).map(|fault| (fault, has_left)));
+    }
+    for fault in ["all processes of", "but the fence agent"] {
+        assert!(seen.contains(&(fault, true)), "{seen:?}");
+    }
+    for fault in ["Palisade's processes", "drops the probes"] {
+        assert!(seen.contains(&(fault, false)) && !seen.contains(&(fault, true)), "{seen:?}");
+    }
+}
+
+#[test]
 fn a_target_that_returns_gets_only_the_changes() {
     let kinds = ["create", "set_defaults", "copy_now", "replace_target"];
     let gave_way = |seed| {

@@ -155,10 +155,14 @@ pub(crate) trait Guest: Send + Sync {
     /// Resumes the server if it is paused.
     fn resume(&self) -> Result<(), Problem>;
 
-    /// Announces the server's addresses on its networks, for example by gratuitous ARP.
+    /// Shows the switches where the server's MAC addresses are. It sends no ARP.
+    fn show_location(&self) -> Result<(), Problem>;
+
+    /// Announces the server's addresses once by gratuitous ARP. The caller has waited for the
+    /// budget for the first frame.
     fn announce(&self) -> Result<(), Problem>;
 
-    /// Changes the MAC address of the server's primary card, and announces the new address.
+    /// Changes the MAC address of the server's primary card.
     fn set_mac(&self, mac: Mac) -> Result<(), Problem>;
 
     /// Asks the server to shut down, and returns whether it has done so within `grace`.

@@ -3,12 +3,14 @@
 //! no disk. [`engine_protocol::fencing::agent`] has its rules. See docs/internals/fencing.md.
 //!
 //! ```text
-//! orders thread:  socket <──> State <── upkeep thread: probe ports, the host's interfaces
+//! orders thread:  socket <──> State <── upkeep thread: probe ports, the host's interfaces, traffic
 //! main thread:    frames <──> State ──> the classifier's maps
 //! ```
 
 pub(crate) mod frames;
+mod port;
 mod state;
+mod taps;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::MetadataExt;
@@ -26,7 +28,9 @@ use rustix::mm::{MlockAllFlags, mlockall};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use self::port::Port;
 use self::state::State;
+use self::taps::Taps;
 use crate::folder;
 use crate::network::deadline::{Classifier, KernelIds};
 use crate::network::probe::{self, Interfaces, Probes};
@@ -155,13 +159,14 @@ fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io
 /// not held meanwhile.
 fn keep_up(state: &Mutex<State>, probes: &Probes) {
     let mut last_problem = None;
+    let mut taps = Taps::default();
     while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
         if let Ok(interfaces) = Interfaces::read() {
             let (surplus, missing) = held(state).follow(&interfaces, since_boot());
             surplus.into_iter().for_each(probe::remove);
             for (network, mac) in missing {
-                match probes.add(&network, mac, &frames::capture_filter(mac)) {
-                    Ok((port, capture)) => held(state).add_port(network, mac, (port, capture), &interfaces),
+                match Port::open(probes, &interfaces, &network, mac) {
+                    Ok(port) => held(state).add_port(port),
                     Err(problem) if last_problem.as_ref() == Some(&network.name) => drop(problem),
                     Err(problem) => {
                         tracing::warn!(network = network.name, "cannot make a probe port: {problem}");
@@ -169,6 +174,10 @@ fn keep_up(state: &Mutex<State>, probes: &Probes) {
                     }
                 }
             }
+        }
+        let in_doubt = held(state).networks_in_doubt(since_boot());
+        for network in taps.networks_with_traffic(&in_doubt) {
+            held(state).hear_traffic(&network, since_boot());
         }
         thread::park_timeout(UPKEEP_INTERVAL);
     }

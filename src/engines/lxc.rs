@@ -39,7 +39,7 @@ use self::groups::FirstProcess;
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::Link;
-use crate::network::{self, filter, ports};
+use crate::network::{self, announcements, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
 use crate::program::{self, first_missing_program};
@@ -267,15 +267,22 @@ impl Guest for Container {
         Ok(())
     }
 
+    fn show_location(&self) -> Result<(), Problem> {
+        self.in_network(|| announcements::show_location(&network::cards()?))
+    }
+
     fn announce(&self) -> Result<(), Problem> {
-        self.in_network(|| network::announce(&network::cards()?))
+        self.in_network(announcements::announce_addresses)
     }
 
     fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
         self.watch_for_reboot()?;
         self.in_network(|| {
             let primary = network::cards()?.into_iter().next();
-            network::announce(&[(primary.ok_or_else(|| failed("the server has no interface"))?.0, mac)])
+            announcements::show_location(&[(
+                primary.ok_or_else(|| failed("the server has no interface"))?.0,
+                mac,
+            )])
         })
     }
 

@@ -1,6 +1,7 @@
 //! Bridges of the host, and the network cards of a container. Everything here acts on the network
 //! namespace of the calling thread.
 
+pub(crate) mod announcements;
 pub(crate) mod audio;
 pub(crate) mod bridges;
 mod call_packets;
@@ -16,6 +17,7 @@ pub(crate) mod nat;
 pub(crate) mod neighbours;
 pub(crate) mod netlink;
 mod nftables;
+pub(crate) mod outlet;
 pub(crate) mod ports;
 pub(crate) mod probe;
 pub(crate) mod resets;
@@ -25,11 +27,8 @@ pub(crate) mod sockets;
 pub(crate) mod traffic;
 pub(crate) mod wake;
 
-use std::fs;
 use std::io::Write;
 use std::net::IpAddr;
-use std::thread;
-use std::time::Duration;
 
 use engine_protocol::NicConfig;
 use ipnet::IpNet;
@@ -39,9 +38,6 @@ use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
 
-/// How many times an address is announced, since a single packet can be lost.
-const ANNOUNCEMENTS: usize = 3;
-const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(50);
 const LINK_LOCAL_PREFIX_LEN: u8 = 64;
 
 /// Runs `ip` with these space-separated arguments, which must come from validated values.
@@ -90,24 +86,4 @@ pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
     cards.sort_by_key(|(number, _)| *number);
     let named = |(number, mac)| (Nic::name_of(number), mac);
     Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
-}
-
-/// Sets the MAC addresses of network cards, and announces them. With `arp_notify` and
-/// `ndisc_notify` the kernel sends a gratuitous ARP request or an unsolicited neighbour
-/// advertisement for each of a card's IP addresses, even if the MAC address is unchanged.
-pub(crate) fn announce(cards: &[(String, Mac)]) -> Result<(), Problem> {
-    for (name, _) in cards {
-        fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "1")
-            .doing("turn on gratuitous ARP")?;
-        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
-    }
-    for round in 0..ANNOUNCEMENTS {
-        if round > 0 {
-            thread::sleep(ANNOUNCEMENT_INTERVAL);
-        }
-        cards
-            .iter()
-            .try_for_each(|(name, mac)| ip(&format!("link set dev {name} address {mac}")).map(drop))?;
-    }
-    Ok(())
 }

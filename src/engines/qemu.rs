@@ -445,10 +445,15 @@ impl Guest for Machine {
         }
     }
 
+    /// QEMU sends its RARP only together with the guest's ARP, so both wait for the budget.
+    fn show_location(&self) -> Result<(), Problem> {
+        Ok(())
+    }
+
     fn announce(&self) -> Result<(), Problem> {
-        // The times are in milliseconds. QEMU sends RARP and asks the guest's driver for gratuitous
-        // ARP, so the rounds must last until the guest has booted.
-        self.ask("announce-self", json!({"initial": 50, "step": 1_000, "max": 5_000, "rounds": 20})).map(drop)
+        // QEMU sends RARP and asks the guest's driver for gratuitous ARP. It insists on the times,
+        // which one round does not use.
+        self.ask("announce-self", json!({"initial": 50, "step": 100, "max": 550, "rounds": 1})).map(drop)
     }
 
     fn set_mac(&self, _: Mac) -> Result<(), Problem> {

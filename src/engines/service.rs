@@ -7,6 +7,7 @@
 
 mod agent;
 mod alone;
+mod announcer;
 mod archives;
 mod audio;
 mod busiest;
@@ -136,6 +137,7 @@ pub(crate) struct Service {
     leases: Arc<Leases>,
     deadlines: Deadlines,
     fence_agent: fencing::FenceAgent,
+    announcer: announcer::Announcer,
     alone: alone::Alone,
     renewals: Renewals,
     shutdown: Shutdown,
@@ -207,6 +209,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         floods: Floods::open()?,
         deadlines: Deadlines::new(&places, &leases)?,
         fence_agent: fencing::FenceAgent::open(&directory)?,
+        announcer: announcer::Announcer::default(),
         alone: alone::Alone::open(&directory),
         renewals: Renewals::default(),
         shutdown: Shutdown::open(&directory)?,
@@ -264,6 +267,7 @@ fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
     spawn_background(service, Service::watch_routing)?;
     spawn_background(service, Service::watch_claims)?;
     spawn_background(service, Service::keep_fence_agent)?;
+    spawn_background(service, Service::keep_announcing)?;
     spawn_background(service, Service::start_without_host)?;
     spawn_background(service, |service| service.filters.watch())
 }

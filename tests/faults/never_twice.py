@@ -14,6 +14,7 @@ Exits with 1 if the product fails, and with 2 if the test cannot run.
 import argparse
 import json
 import multiprocessing
+import os
 import random
 import re
 import signal
@@ -32,6 +33,7 @@ from rack import (
     ATTEMPTS,
     GATEWAY,
     GATEWAY_MAC,
+    HOSTS,
     LEASE,
     Failure,
     Host,
@@ -204,6 +206,26 @@ class Trial:
         if self.has_gateway_fence or self.source.service("fence-agent"):
             self.source.signal("fence-agent", signal.SIGKILL)
 
+    def freeze_host(self) -> None:
+        """Until the failover. Its kernel answers ARP for the servers all the time."""
+        registrars = self.source.processes("registrar")
+        for process in [*self.source.service("fence-agent"), *registrars]:
+            os.kill(process, signal.SIGSTOP)
+        self.freeze_serve()
+        self.freeze_engines()
+        wait("the servers answer on another host", self.have_moved, pause=0.05)
+        for process in registrars:
+            os.kill(process, signal.SIGCONT)
+
+    def drop_probes(self) -> None:
+        """Only on the switch, since elsewhere the hosts route through the gateway."""
+        if self.has_gateway_fence:
+            self.rack.drop(f"arp saddr ip {HOSTS} arp daddr ip {GATEWAY} arp operation request")
+            for name in SERVERS:
+                self.source.await_fence(name, "majority")
+            if faults := [own for own in self.source.read("/networks")["items"][0]["paths"] if own["reached"] is False]:
+                raise Failure(f"a dropped probe counts as a lost uplink: {faults}")
+
     def flush(self) -> None:
         self.source.run("nft", "flush", "ruleset")
 
@@ -308,6 +330,8 @@ KINDS = {
     "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), HARMLESS),
     "all links for half a lease": Kind((Trial.all_links, Trial.half_a_lease, Trial.heal), (Fate.RETURNS, Fate.STAYS)),
     "no majority for more than a lease": Kind((Trial.cut_all, Trial.outlast_lease, Trial.heal), (Fate.STAYS, Fate.RETURNS)),
+    "host frozen": Kind((Trial.freeze_host,), leaders=(1, 2)),
+    "probes dropped": Kind((Trial.drop_probes,), HARMLESS),
 }
 
 

@@ -6,35 +6,37 @@
 //! target:  asks for the server ──> silent ──> claims it for 7 s ──> it is off the network
 //! ```
 
+mod checking;
 mod holding;
+mod probing;
 mod watching;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{BridgeFilter, GuestPath, Mac};
+use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, VpsId};
 
+use self::checking::{Checking, Standing};
 use self::holding::Holding;
-use self::watching::Watching;
+use self::probing::{Gateway, PROBE_INTERVAL, Probe};
 pub use self::watching::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
-use super::{Findings, Gate, Orders, ProbedNetwork};
+use self::watching::{Voice, Watching};
+use super::budget::{AGENT_SHARE, Budget};
+use super::{Findings, Gate, Orders, SipTarget, Watched};
 
-/// How often the gateway is asked, and the other hosts get a beacon.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the gateway is asked while a server depends on its next answer.
+/// How often a gateway is asked that has stopped answering, while servers need it.
 const URGENT_INTERVAL: Duration = Duration::from_millis(200);
-/// For so long after its last answer, the gateway counts as reached.
-const REACHED_WITHIN: Duration = Duration::from_millis(1_500);
-/// After so long without an answer, the gateway is silent, or the bridge drops IP packets.
-const LOST_AFTER: Duration = Duration::from_secs(10);
-/// It also takes so many probes without an answer: an agent that was frozen has sent none.
-const LOST_AFTER_PROBES: u8 = 3;
-/// How long a new port may pass nothing: spanning tree takes 30 s by default.
-const PORT_SETTLES: Duration = Duration::from_secs(35);
-/// After so long without a beacon, a host is not heard. The log knows of a dead host before that.
-const UNHEARD_AFTER: Duration = Duration::from_secs(20);
+/// How often it is asked while a failover, or the return of a lease, depends on every answer.
+const CLOSE_INTERVAL: Duration = Duration::from_millis(400);
+/// Of the agent's budget, so many questions for servers go before those for gateways.
+const SERVERS_FIRST: usize = 2;
+/// The most of it that servers get, so that a gateway never waits long.
+const SERVERS_AT_MOST: usize = 4;
+/// When the budget is short, a gateway that servers depend on is asked so many times as often as
+/// another.
+const NEEDED_WEIGHT: u32 = 8;
 
 /// The purpose of a frame between two agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,12 +58,23 @@ pub enum Notice {
 pub enum Frame {
     /// An ARP request or a neighbour solicitation, for one MAC address or for all.
     WhoHas(IpAddr, Option<Mac>),
-    /// Its answer.
+    /// The same for a server's MAC address, with a mark. Its port drops this while it is mute.
+    WhoServes(IpAddr, Mac),
+    /// The answer to either.
     Has(IpAddr, Mac),
     /// An IP packet that the bridge forwards back to the port, through the host's firewall.
     Loop,
     /// A signed broadcast about the servers of a host.
     Notice(Notice, HostId, Vec<(VpsId, Epoch)>),
+    /// A signed broadcast of a host whose gateway does not answer.
+    Doubt(HostId),
+    /// Its signed answer.
+    Reply {
+        /// The hosts whose doubts have arrived.
+        doubters: Vec<HostId>,
+        /// Whether the sender has the gateway's answers or traffic.
+        reaches_gateway: bool,
+    },
 }
 
 /// What an agent asks of its shell.
@@ -73,6 +86,8 @@ pub enum Act {
     Renew(VpsId, Duration),
     /// Let the kernel ignore the claims up to this epoch.
     Confirm(VpsId, Epoch),
+    /// Send an OPTIONS request from the host's own address.
+    AskSip(SipTarget),
 }
 
 /// A server that runs on this host, and that its gateway fences.
@@ -88,85 +103,23 @@ pub struct Held {
     pub gate: Gate,
 }
 
-/// What is known of the gateway of a network.
+/// The parts of the agent that ask for servers. They take turns.
 #[derive(Debug, Clone, Copy, Default)]
-struct Gateway {
-    /// When it was last asked, and whether it has answered that question.
-    asked: Option<(Duration, bool)>,
-    /// When it last answered, and with which MAC address.
-    answer: Option<(Duration, Mac)>,
-    /// Since when it has answered every question.
-    steady_since: Option<Duration>,
+enum Asker {
+    #[default]
+    Watching,
+    Holding,
+    Checking,
 }
 
-impl Gateway {
-    fn is_reached(&self, now: Duration) -> bool {
-        self.answer.is_some_and(|(at, _)| now < at + REACHED_WITHIN)
-    }
-}
+impl Asker {
+    const COUNT: usize = 3;
 
-#[derive(Debug, Clone)]
-struct Probe {
-    network: ProbedNetwork,
-    began: Duration,
-    gateway: Gateway,
-    next_beacon: Duration,
-    /// When an IP packet last came back.
-    looped_at: Option<Duration>,
-    /// The probes that were sent since the gateway last answered, and since that packet came back.
-    unanswered: u8,
-    unlooped: u8,
-    /// Since when the port is known to pass frames.
-    passes_since: Option<Duration>,
-    /// Since when each other host is expected, and when it was last heard.
-    peers: BTreeMap<HostId, (Duration, Option<Duration>)>,
-}
-
-impl Probe {
-    /// `None`: it is too early to say.
-    fn path(&self, now: Duration) -> Option<GuestPath> {
-        let gateway = self.gateway.answer.filter(|(at, _)| now < *at + LOST_AFTER).map(|(_, mac)| mac);
-        let passes_since = self.passes_since.unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
-        let has_waited = passes_since + LOST_AFTER <= now;
-        let is_looping = self.looped_at.is_some_and(|at| now < at + LOST_AFTER);
-        let is_heard = |(host, (expected, heard)): (&HostId, &(Duration, Option<Duration>))| {
-            let is_overdue = heard.unwrap_or(*expected) + UNHEARD_AFTER <= now;
-            (is_overdue || heard.is_some()).then_some((*host, !is_overdue))
-        };
-        let has_tried = match gateway {
-            None => LOST_AFTER_PROBES <= self.unanswered,
-            Some(_) => LOST_AFTER_PROBES <= self.unlooped,
-        };
-        ((has_waited && has_tried) || (gateway.is_some() && is_looping)).then(|| GuestPath {
-            gateway,
-            // A port that passes nothing at all says nothing about the firewall.
-            filter: (!is_looping && gateway.is_some()).then_some(BridgeFilter::Other),
-            peers: self.peers.iter().filter(|_| gateway.is_some()).filter_map(is_heard).collect(),
-            ..GuestPath::default()
-        })
-    }
-
-    fn tick(&mut self, (host, is_urgent): (HostId, bool), now: Duration, acts: &mut Vec<Act>) {
-        let mut send = |frame| acts.push(Act::Send(self.network.name.clone(), frame));
-        let interval = if is_urgent { URGENT_INTERVAL } else { PROBE_INTERVAL };
-        if self.gateway.asked.is_none_or(|(at, _)| at + interval <= now) {
-            let was_answered = self.gateway.asked.is_some_and(|(_, is_answered)| is_answered);
-            self.gateway.steady_since.take_if(|_| !was_answered);
-            self.gateway.asked = Some((now, false));
-            // A gateway that answers is asked alone, which spares the guests a broadcast.
-            let known = self.gateway.answer.filter(|_| was_answered).map(|(_, mac)| mac);
-            send(Frame::WhoHas(self.network.gateway, known));
-        }
-        if self.next_beacon <= now {
-            self.next_beacon = now + PROBE_INTERVAL;
-            send(Frame::Notice(Notice::Beacon, host, Vec::new()));
-            send(Frame::Loop);
-            (self.unanswered, self.unlooped) =
-                (self.unanswered.saturating_add(1), self.unlooped.saturating_add(1));
-        }
-        // A host that has lost the network itself hears nobody, and that is not their fault.
-        if !self.gateway.is_reached(now) && self.gateway.answer.is_none_or(|(at, _)| at + LOST_AFTER <= now) {
-            self.peers.values_mut().for_each(|peer| *peer = (now, None));
+    const fn next(self) -> Self {
+        match self {
+            Self::Watching => Self::Holding,
+            Self::Holding => Self::Checking,
+            Self::Checking => Self::Watching,
         }
     }
 }
@@ -178,6 +131,11 @@ pub struct Agent {
     probes: BTreeMap<String, Probe>,
     holding: Holding,
     watching: Watching,
+    checking: Checking,
+    /// All questions, and those for servers among them.
+    budget: Budget,
+    server_budget: Budget,
+    asker: Asker,
 }
 
 impl Agent {
@@ -186,41 +144,83 @@ impl Agent {
         self.host = orders.host;
         let mut before = std::mem::take(&mut self.probes);
         for network in &orders.networks {
-            let is_same = |known: &Probe| {
-                let ProbedNetwork { bridge, vlan, gateway, .. } = &known.network;
-                (bridge, *vlan, *gateway) == (&network.bridge, network.vlan, network.gateway)
-            };
-            let mut probe = before.remove(&network.name).filter(is_same).unwrap_or_else(|| Probe {
-                network: network.clone(),
-                began: now,
-                gateway: Gateway::default(),
-                next_beacon: now,
-                looped_at: None,
-                unanswered: 0,
-                unlooped: 0,
-                passes_since: None,
-                peers: BTreeMap::new(),
-            });
-            let known = |host: &HostId| (*host, probe.peers.get(host).copied().unwrap_or((now, None)));
-            (probe.peers, probe.network) = (network.peers.iter().map(known).collect(), network.clone());
+            let known = before.remove(&network.name).filter(|known| known.fits(network));
+            let mut probe = known.unwrap_or_else(|| Probe::new(network, now));
+            probe.order(network, now);
             self.probes.insert(network.name.clone(), probe);
         }
         self.watching.order(&orders.watched, now);
+        self.checking.order(&orders.sip_targets);
     }
 
     /// Does what is due, and returns when to call it again at the latest.
     pub fn tick(&mut self, held: &[Held], now: Duration, acts: &mut Vec<Act>) -> Duration {
-        for (name, probe) in &mut self.probes {
-            let is_at_risk = !probe.gateway.is_reached(now);
-            let is_waiting = |own: &Held| own.network == *name && (is_at_risk || !own.gate.is_open(now));
-            let is_urgent = self.watching.is_urgent(name, now)
-                || held.iter().any(|own| is_waiting(own) && !self.holding.is_replaced(own));
-            probe.tick((self.host, is_urgent), now, acts);
-        }
+        self.probes.values_mut().for_each(|probe| probe.tick(self.host, now, acts));
         let gateway_of = |name: &str| self.probes.get(name).map(|probe| probe.gateway).unwrap_or_default();
         self.holding.tick(held, gateway_of, now, acts);
         let is_claiming = self.watching.tick(gateway_of, now, acts);
+        let standing_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
+            true => self.watching.standing_of(target),
+            false => Standing::Undisturbed,
+        };
+        self.checking.tick(standing_of, now, acts);
+        self.ask_servers(held, SERVERS_FIRST, now, acts);
+        self.ask_gateways(held, now, acts);
+        self.ask_servers(held, SERVERS_AT_MOST, now, acts);
         now + if is_claiming { CLAIM_INTERVAL } else { URGENT_INTERVAL }
+    }
+
+    fn ask_servers(&mut self, held: &[Held], limit: usize, now: Duration, acts: &mut Vec<Act>) {
+        while self.budget.has_room(AGENT_SHARE, now) && self.server_budget.has_room(limit, now) {
+            let Some(question) = (0..Asker::COUNT).find_map(|_| self.next_question(held, now)) else {
+                return;
+            };
+            self.budget.book(AGENT_SHARE, now);
+            self.server_budget.book(limit, now);
+            acts.push(question);
+        }
+    }
+
+    fn next_question(&mut self, held: &[Held], now: Duration) -> Option<Act> {
+        let asker = self.asker;
+        self.asker = asker.next();
+        match asker {
+            Asker::Watching => self.watching.ask(|vps| self.checking.has_fallen_silent(vps, now), now),
+            Asker::Holding => self.holding.ask(held, now),
+            Asker::Checking => self.checking.ask(now),
+        }
+    }
+
+    /// Asks the gateways that are due, those first that have waited longest.
+    fn ask_gateways(&mut self, held: &[Held], now: Duration, acts: &mut Vec<Act>) {
+        let kept = held.iter().filter(|own| !self.holding.is_replaced(own));
+        let with_servers = BTreeSet::from_iter(kept.clone().map(|own| own.network.as_str()));
+        let mut followed_closely = self.watching.urgent_networks(now);
+        followed_closely.extend(kept.filter(|own| !own.gate.is_open(now)).map(|own| own.network.as_str()));
+        let mut due = Vec::new();
+        for probe in self.probes.values_mut().filter(|probe| !probe.network.is_unshared) {
+            let has_servers = with_servers.contains(probe.network.name.as_str());
+            let is_followed = followed_closely.contains(probe.network.name.as_str());
+            let interval = if has_servers && !probe.gateway.is_reached(now) {
+                URGENT_INTERVAL
+            } else if is_followed {
+                CLOSE_INTERVAL
+            } else {
+                PROBE_INTERVAL
+            };
+            let waited = probe.gateway.asked_at.map_or(Duration::MAX, |at| now.saturating_sub(at));
+            let is_needed = has_servers || is_followed || probe.gateway.is_undecided();
+            if interval <= waited {
+                due.push((waited.saturating_mul(if is_needed { NEEDED_WEIGHT } else { 1 }), probe));
+            }
+        }
+        due.sort_by_key(|(weight, _)| *weight);
+        while self.budget.has_room(AGENT_SHARE, now)
+            && let Some((_, probe)) = due.pop()
+        {
+            self.budget.book(AGENT_SHARE, now);
+            acts.push(probe.ask_gateway(now));
+        }
     }
 
     /// A frame has arrived on the network with this name. A notice has a valid signature.
@@ -228,33 +228,34 @@ impl Agent {
         let Some(probe) = self.probes.get_mut(name) else { return };
         let own = held.iter().filter(|own| own.network == name);
         match frame {
-            Frame::WhoHas(..) => {}
-            Frame::Loop => {
-                (probe.looped_at, probe.unlooped) = (Some(now), 0);
-                probe.passes_since.get_or_insert(now);
+            Frame::WhoHas(..) | Frame::WhoServes(..) => {}
+            // The bridge floods the host's own broadcasts to the probe port, too.
+            Frame::Notice(Notice::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
+            Frame::Notice(Notice::Beacon, host, _) => probe.hear_beacon(*host, now),
+            Frame::Doubt(host) => probe.hear_doubt(*host),
+            Frame::Reply { doubters, reaches_gateway } => {
+                if doubters.contains(&self.host) {
+                    probe.hear_reply(*reaches_gateway, now);
+                }
             }
+            Frame::Loop => probe.hear_loop(now),
             Frame::Has(address, mac) if *address == probe.network.gateway => {
-                let Some((asked, is_answered @ false)) = &mut probe.gateway.asked else { return };
-                (*is_answered, probe.gateway.answer) = (true, Some((now, *mac)));
-                probe.gateway.steady_since.get_or_insert(now);
-                probe.unanswered = 0;
-                probe.passes_since.get_or_insert(now);
+                let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
                 // The lease counts from the question, so a late answer gives no extra time.
                 let open = own.filter(|own| own.gate.is_open(now));
-                acts.extend(open.map(|own| Act::Renew(own.vps, *asked)));
+                acts.extend(open.map(|own| Act::Renew(own.vps, asked_at)));
             }
             // A router with proxy ARP answers for any address.
-            Frame::Has(_, mac) if probe.gateway.answer.is_some_and(|(_, own)| own == *mac) => {}
+            Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
             Frame::Has(address, mac) => {
                 own.filter(|own| own.address == *address).for_each(|own| self.holding.note_rival(own, now));
-                self.watching.answered(|watched| (watched.address, watched.mac) == (*address, *mac), now);
-            }
-            Frame::Notice(Notice::Beacon, host, _) => {
-                probe.peers.entry(*host).and_modify(|(_, heard)| *heard = Some(now));
+                let is_meant = |watched: &Watched| watched.address == *address && watched.mac == *mac;
+                self.watching.answered(is_meant, Voice::Server, now);
             }
             Frame::Notice(Notice::Here, host, servers) => {
                 let is_named = |vps| servers.iter().any(|(named, _)| *named == vps);
-                self.watching.answered(|watched| watched.holder == *host && is_named(watched.vps), now);
+                let is_meant = |watched: &Watched| watched.holder == *host && is_named(watched.vps);
+                self.watching.answered(is_meant, Voice::Agent, now);
             }
             Frame::Notice(notice @ (Notice::Ask | Notice::Claim | Notice::Replaced), host, servers) => {
                 let named =
@@ -273,9 +274,36 @@ impl Agent {
         }
     }
 
+    /// A server has answered an [`Act::AskSip`].
+    pub fn hear_sip(&mut self, vps: VpsId, now: Duration) {
+        if let Some(target) = self.checking.answered(vps, now) {
+            let is_meant = |watched: &Watched| watched.vps == vps && watched.holder == target.holder;
+            self.watching.answered(is_meant, Voice::Server, now);
+        }
+    }
+
+    /// The networks whose gateway misses its probes. The shell looks for traffic there.
+    pub fn networks_in_doubt(&self, now: Duration) -> impl Iterator<Item = &str> {
+        self.probes.iter().filter(move |(_, probe)| probe.is_in_doubt(now)).map(|(name, _)| name.as_str())
+    }
+
+    /// A packet has come through the gateway of the network with this name.
+    pub fn hear_traffic(&mut self, name: &str, now: Duration) {
+        if let Some(probe) = self.probes.get_mut(name) {
+            probe.hear_traffic(now);
+        }
+    }
+
     /// What the agent knows now. Its shell adds what it knows of the host.
     pub fn findings(&self, now: Duration) -> Findings {
-        let paths = self.probes.iter().filter_map(|(name, probe)| Some((name.clone(), probe.path(now)?)));
-        Findings { paths: paths.collect(), sightings: self.watching.sightings(now) }
+        let mut findings = Findings { sightings: self.watching.sightings(now), ..Findings::default() };
+        for (name, probe) in &self.probes {
+            let Some(path) = probe.path(now) else { continue };
+            if path.gateway.is_none() && probe.is_outvoted(now) {
+                findings.outvoted.push(name.clone());
+            }
+            findings.paths.push((name.clone(), path));
+        }
+        findings
     }
 }

@@ -2,20 +2,22 @@
 //! no IO, and its times are those of the machine's boot clock. See docs/internals/fencing.md.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
     Duty, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, Sighting,
-    Watched,
+    SipTarget, Watched,
 };
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, FenceStageSet, GuestPath, JobKind, LeftoverKind, Mac, Output, Step, VpsNetwork,
+    Condition, FenceStageSet, GuestPath, HostFault, JobKind, LeftoverKind, Mac, Output, ServiceCheck, Step,
+    VpsNetwork,
 };
 use log_format::ids::{Epoch, HostId, JobId};
 
 use super::servers::takeover_wait;
-use crate::decide::{Compute, FencingReport, Job, Report, Vps};
+use crate::decide::{Compute, FencingReport, Job, ProbeVerdict, Report, Vps};
 
 /// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
 pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
@@ -30,12 +32,14 @@ pub struct Watch {
     host: HostId,
     /// When this process first saw each takeover to its host wait for the source.
     waiting: BTreeMap<JobId, Duration>,
+    /// The agent's last verdict about each network of the orders, by name.
+    verdicts: BTreeMap<String, ProbeVerdict>,
 }
 
 impl Watch {
     /// The watch of a process that starts now.
     pub const fn new(host: HostId) -> Self {
-        Self { host, waiting: BTreeMap::new() }
+        Self { host, waiting: BTreeMap::new(), verdicts: BTreeMap::new() }
     }
 
     /// The orders, without their key. `unheard` has the hosts whose pings are overdue.
@@ -64,7 +68,47 @@ impl Watch {
             watched.extend(order.map(|order| (vps.id, order)));
         }
         let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
-        Orders { host: self.host, key: FenceKey::default(), networks: self.networks(compute), watched }
+        let networks = self.networks(compute);
+        self.verdicts.retain(|name, _| networks.iter().any(|network| network.name == *name));
+        let sip_targets = self.sip_targets(compute);
+        Orders { host: self.host, key: FenceKey::default(), networks, watched, sip_targets }
+    }
+
+    /// Only servers that are known to speak SIP are asked.
+    fn sip_targets(&self, compute: &Compute) -> Vec<SipTarget> {
+        let target = |vps: &Vps| {
+            let fence = compute.fence_of(vps.id)?;
+            let port = match compute.required_check(vps)? {
+                ServiceCheck::Sip(port) => port,
+                ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_) => {
+                    compute.sip_port(vps.id)?
+                }
+            };
+            self.stands_by(compute, vps).then(|| SipTarget {
+                vps: vps.id,
+                holder: vps.place.host,
+                network: fence.network.clone(),
+                address: SocketAddr::new(fence.address, port),
+            })
+        };
+        let of_others = compute.servers().filter(|vps| vps.is_on && vps.place.host != self.host);
+        of_others.filter_map(target).take(MAX_WATCHED_SERVERS).collect()
+    }
+
+    /// The agent's last verdict about each network, for [`Compute::uplink_news`].
+    pub const fn verdicts(&self) -> &BTreeMap<String, ProbeVerdict> {
+        &self.verdicts
+    }
+
+    fn note_verdicts(&mut self, found: &Findings) {
+        for (name, path) in &found.paths {
+            let verdict = match path.gateway {
+                Some(_) => ProbeVerdict::Answered,
+                None if found.outvoted.contains(name) => ProbeVerdict::Outvoted,
+                None => ProbeVerdict::Lost,
+            };
+            self.verdicts.insert(name.clone(), verdict);
+        }
     }
 
     fn stands_by(&self, compute: &Compute, vps: &Vps) -> bool {
@@ -119,6 +163,9 @@ impl Watch {
                 gateway: network.gateway,
                 guest: IpNet::new(guest, network.range.prefix_len()).ok()?,
                 peers: compute.engine_hosts().filter(|host| is_expected(host, network)).collect(),
+                is_unshared: !fenced.contains(network.name.as_str())
+                    && !compute.is_shared_by_others(self.host, network),
+                is_unused: !compute.servers_on(network).any(|vps| vps.is_on && vps.place.host == self.host),
             })
         };
         all.into_iter().filter_map(probed).take(MAX_PROBED_NETWORKS).collect()
@@ -126,12 +173,13 @@ impl Watch {
 
     /// What the log has yet to learn from the findings that these orders have brought.
     pub fn reports(
-        &self,
+        &mut self,
         compute: &Compute,
         orders: &Orders,
         found: &Findings,
         now: Duration,
     ) -> Vec<Report> {
+        self.note_verdicts(found);
         let paths = found.paths.iter().filter_map(|(name, path)| self.path_news(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
         let seen = BTreeMap::from_iter(found.sightings.iter().map(|own| (own.vps, own)));
@@ -174,7 +222,12 @@ impl Watch {
 
     /// A host of which the agent knows nothing now stays as the log has it.
     fn path_news(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
-        compute.network(network)?;
+        let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
+        // The fault goes first. Without it the log would take the loss for a dropped probe, and
+        // give up fencing the servers for which this host stands by.
+        if is_lost && compute.fault_since(self.host, &HostFault::Uplink(network.to_owned())).is_none() {
+            return None;
+        }
         let known = compute.path_of(self.host, network);
         let mut peers = BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
         peers.extend(found.peers.iter().copied());

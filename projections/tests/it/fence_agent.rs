@@ -1,6 +1,8 @@
 //! Two fence agents in steps of 10 ms, on a link that loses frames. The simulator's steps are too
 //! coarse for that.
 
+mod lan;
+
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -39,6 +41,8 @@ fn orders(host: u64, duty: Option<Duty>) -> Orders {
         gateway: address(1),
         guest,
         peers: vec![],
+        is_unshared: false,
+        is_unused: false,
     };
     Orders {
         host: HostId::new(host),
@@ -79,7 +83,7 @@ impl Pair {
                     self.target.hear(("lan", &frame), &[], now, &mut Vec::new());
                     continue;
                 }
-                Act::Confirm(..) => continue,
+                Act::Confirm(..) | Act::AskSip(_) => continue,
             };
             if self.chance(link) {
                 self.source.hear(("lan", &answer), &self.held(), now, &mut acts);
@@ -105,7 +109,7 @@ impl Pair {
                     }
                     self.source.hear(("lan", &frame), &self.held(), now, &mut own);
                 }
-                Act::Send(..) | Act::Renew(..) | Act::Confirm(..) => {}
+                Act::Send(..) | Act::Renew(..) | Act::Confirm(..) | Act::AskSip(_) => {}
             }
         }
         own.into_iter().for_each(|act| self.act(vec![act], link, now));
@@ -166,9 +170,9 @@ fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswer
         agent.hear(("lan", &frame), &[], at(1), &mut Vec::new());
     }
     assert_eq!(gateways(&agent, at(1)), [Some(ROUTER)]);
-    for second in 60..63 {
+    for second in 60..69 {
         assert_eq!(gateways(&agent, at(second)), []);
         agent.tick(&[], at(second), &mut Vec::new());
     }
-    assert_eq!(gateways(&agent, at(63)), [None]);
+    assert_eq!(gateways(&agent, at(69)), [None]);
 }

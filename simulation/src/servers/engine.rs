@@ -188,13 +188,9 @@ impl Engine {
         let renewed = grant.renewed.iter().map(|(vps, _)| vps).chain(&grant.released).chain(&grant.revoked);
         let before = BTreeMap::from_iter(renewed.filter_map(|vps| self.gates.remove_entry(vps)));
         for fence in grant.fenced.iter().filter(|own| !grant.revoked.contains(&own.vps)) {
-            let Gate { epoch, renewed_at, claimed_at } =
-                before.get(&fence.vps).map(|own| own.1).unwrap_or_default();
-            let gate = Gate {
-                epoch: epoch.max(fence.epoch),
-                renewed_at: renewed_at.max(fence.confirmed_at),
-                claimed_at,
-            };
+            let mut gate = before.get(&fence.vps).map(|own| own.1).unwrap_or_default();
+            gate.epoch = gate.epoch.max(fence.epoch);
+            gate.renewed_at = gate.renewed_at.max(fence.confirmed_at);
             self.gates.insert(fence.vps, (fence.clone(), gate));
         }
         Ok(EngineResponse::Leased { unplugs: true })

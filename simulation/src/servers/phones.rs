@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use engine_protocol::fencing::agent::{Act, Frame, Held, Notice};
+use engine_protocol::fencing::{Gate, REQUESTS_PAUSE, SipTarget};
 use log_format::event::Mac;
-use log_format::ids::HostId;
+use log_format::ids::{HostId, VpsId};
 
 use super::Site;
 use super::engine::Engine;
@@ -24,15 +25,31 @@ pub(super) enum Flaw {
     Split,
     /// Its firewall drops the IP packets of guests.
     Filtered,
+    /// The switch drops the questions of its fence agent, and nothing else.
+    ProbesDropped,
+}
+
+/// What hangs on a host on which Palisade has stopped. Its kernel works.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Freeze {
+    /// Every process.
+    All,
+    /// Every process but the fence agent, which needs neither disk nor memory.
+    Servers,
+    /// The fence agent. The servers serve their phones, and have begun to drop strangers.
+    Agent,
 }
 
 #[derive(Clone, Default)]
 pub(super) struct Phones {
     /// Whether the hosts run fence agents, as those of 0.2.0 do not.
     pub(super) has_agents: bool,
+    /// Whether the servers are telephone systems, which their standbys ask by SIP.
+    pub(super) speaks_sip: bool,
     pub(super) flaws: BTreeMap<HostId, Flaw>,
     /// The hosts whose cable is out besides.
     pub(super) without_uplink: BTreeSet<HostId>,
+    pub(super) frozen: BTreeMap<HostId, Freeze>,
     pub(super) router_back_at: Duration,
 }
 
@@ -46,13 +63,49 @@ impl Phones {
         self.router_back_at <= now && !self.has(host, Flaw::Unplugged)
     }
 
+    pub(super) fn has_hung_servers(&self, host: HostId) -> bool {
+        self.frozen.get(&host).is_some_and(|freeze| *freeze != Freeze::Agent)
+    }
+
+    fn has_working_agent(&self, host: HostId) -> bool {
+        self.has_agents && self.frozen.get(&host).is_none_or(|freeze| *freeze == Freeze::Servers)
+    }
+
     fn joins(&self, one: HostId, other: HostId) -> bool {
         let is_apart = |host| self.has(host, Flaw::Unplugged) || self.has(host, Flaw::Split);
         one == other || !(is_apart(one) || is_apart(other))
     }
 }
 
+/// What the classifier notes of a request to a server, and of its answer.
+fn note_request(gate: &mut Gate, is_answered: bool, now: Duration) {
+    if gate.asked_since.is_zero() || gate.asked_at + REQUESTS_PAUSE <= now {
+        gate.asked_since = now;
+    }
+    gate.asked_at = now;
+    if is_answered {
+        gate.asked_since = Duration::ZERO;
+    }
+}
+
 impl Engine {
+    /// The phones of each server send it a request through the router.
+    fn take_calls(&mut self, is_answered: bool, now: Duration) {
+        let running = self.gates.iter_mut().filter(|(vps, _)| self.guests.contains_key(vps));
+        for (_, (_, gate)) in running.filter(|(_, (_, gate))| gate.is_open(now)) {
+            gate.renewed_at = now;
+            note_request(gate, is_answered, now);
+        }
+    }
+
+    pub(super) fn has_server_on_network(&self, now: Duration) -> bool {
+        self.definitions.iter().any(|(vps, own)| own.card.is_some() && self.is_plugged_in(*vps, now))
+    }
+
+    fn is_mute(&self, vps: VpsId) -> bool {
+        self.gates.get(&vps).is_some_and(|(_, gate)| gate.is_mute())
+    }
+
     fn held(&self) -> Vec<Held> {
         let running = self.gates.iter().filter(|(vps, _)| self.guests.contains_key(vps));
         running
@@ -80,20 +133,24 @@ impl Engine {
                 claimed.into_iter().for_each(|(_, gate)| gate.claimed_at = now);
             }
         }
-        let Frame::WhoHas(address, _) = frame else { return None };
+        let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
         let mut cards = self.definitions.iter().filter_map(|(vps, own)| Some((*vps, own.card.as_ref()?)));
-        let (_, card) =
+        let (vps, card) =
             cards.find(|(vps, card)| card.address.addr() == *address && self.is_plugged_in(*vps, now))?;
-        Some(Frame::Has(*address, card.mac))
+        let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(vps);
+        (!is_dropped).then_some(Frame::Has(*address, card.mac))
     }
 }
 
 impl Site {
     /// Lets the agents of all machines that are on work, and delivers their frames at once.
     pub(super) fn pass_frames(&mut self, now: Duration) {
+        self.pass_traffic(now);
         let mut acts = VecDeque::new();
-        for (host, engine) in
-            self.engines.iter_mut().filter(|(_, own)| self.phones.has_agents && own.has_power())
+        for (host, engine) in self
+            .engines
+            .iter_mut()
+            .filter(|(host, own)| self.phones.has_working_agent(**host) && own.has_power())
         {
             let (held, mut own) = (engine.held(), Vec::new());
             engine.agent.tick(&held, now, &mut own);
@@ -110,8 +167,42 @@ impl Site {
                     gates.entry(vps).and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
                 }
                 (Act::Send(network, frame), _) => acts.extend(self.deliver(host, &network, &frame, now)),
+                (Act::AskSip(target), _) => self.ask_by_sip(host, &target, now),
                 (_, None) => {}
             }
+        }
+    }
+
+    /// Traffic renews leases only on the hosts that are frozen or whose probes are dropped. Elsewhere
+    /// it would hide an agent that fails to renew those of idle servers.
+    fn pass_traffic(&mut self, now: Duration) {
+        let phones = &self.phones;
+        for (host, engine) in self.engines.iter_mut().filter(|(host, _)| phones.reaches_router(**host, now)) {
+            if phones.frozen.contains_key(host) || phones.has(*host, Flaw::ProbesDropped) {
+                engine.take_calls(!phones.has_hung_servers(*host), now);
+            } else {
+                engine.gates.values_mut().for_each(|(_, gate)| gate.asked_since = Duration::ZERO);
+            }
+            if phones.has_working_agent(*host) && engine.has_server_on_network(now) {
+                let in_doubt = Vec::from_iter(engine.agent.networks_in_doubt(now).map(str::to_owned));
+                in_doubt.iter().for_each(|network| engine.agent.hear_traffic(network, now));
+            }
+        }
+    }
+
+    fn ask_by_sip(&mut self, from: HostId, target: &SipTarget, now: Duration) {
+        let is_reached =
+            self.phones.joins(from, target.holder) && !self.phones.has(target.holder, Flaw::Filtered);
+        let holder = self.engines.get_mut(&target.holder);
+        let Some(holder) = holder.filter(|own| is_reached && own.is_plugged_in(target.vps, now)) else {
+            return;
+        };
+        let is_answered = !self.phones.frozen.contains_key(&target.holder);
+        if let Some((_, gate)) = holder.gates.get_mut(&target.vps) {
+            note_request(gate, is_answered, now);
+        }
+        if let Some(standby) = self.engines.get_mut(&from).filter(|_| is_answered) {
+            standby.agent.hear_sip(target.vps, now);
         }
     }
 
@@ -120,17 +211,25 @@ impl Site {
         let (mut acts, mut answers) = (Vec::new(), Vec::new());
         match frame {
             Frame::Loop => answers.extend((!self.phones.has(from, Flaw::Filtered)).then_some(Frame::Loop)),
+            Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, Flaw::ProbesDropped) => {}
             Frame::WhoHas(address, _) if super::users::GATEWAY == *address => {
                 answers.extend(self.phones.reaches_router(from, now).then_some(Frame::Has(*address, ROUTER)));
             }
-            Frame::WhoHas(..) | Frame::Has(..) | Frame::Notice(..) => {
+            Frame::WhoHas(..)
+            | Frame::WhoServes(..)
+            | Frame::Has(..)
+            | Frame::Notice(..)
+            | Frame::Doubt(_)
+            | Frame::Reply { .. } => {
+                let is_for_agents =
+                    matches!(frame, Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. });
                 let reached = self
                     .engines
                     .iter_mut()
                     .filter(|(to, own)| own.has_power() && self.phones.joins(from, **to));
                 for (to, engine) in reached {
                     answers.extend(engine.pass_ports(frame, now));
-                    if *to != from && matches!(frame, Frame::Notice(..)) {
+                    if *to != from && is_for_agents && self.phones.has_working_agent(*to) {
                         acts.extend(engine.hear(network, frame, now).into_iter().map(|act| (*to, act)));
                     }
                 }

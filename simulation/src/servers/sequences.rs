@@ -94,6 +94,8 @@ pub enum Check {
     DeadEnd,
     /// A server stays off the network, although it could fail over.
     NoFailover,
+    /// A hung server stays on its frozen host, since the kernel answers for it.
+    HungServerKept,
     /// A server of a shared pool fails over from a host that works.
     MovedByCeph,
     /// A server is off the network, and no critical alert says so.
@@ -108,6 +110,8 @@ pub enum Check {
     WorseThanPlain,
     /// Such a server fails over, and loses its last writes.
     NeedlessFailover,
+    /// A host is said to have lost its uplink, although phones reach its servers.
+    FalseOutage,
     /// A server fails over to a host that no phone reaches.
     FailoverToNowhere,
     /// A server keeps what a failed update has written, and its batch does not say so.
@@ -139,11 +143,12 @@ impl Check {
             | Self::DrainUntold
             | Self::RepositoryForgotten => 4,
             Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
-            Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::MovedByCeph => 6,
+            Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::HungServerKept | Self::MovedByCeph => 6,
             Self::OffUntold | Self::NameUntold => 7,
             Self::ForecastWrong | Self::PromiseBroken => 8,
             Self::WorseThanPlain
             | Self::NeedlessFailover
+            | Self::FalseOutage
             | Self::FailoverToNowhere
             | Self::HalfUpdated
             | Self::BadUpdateSpreads => 9,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::EngineRequest;
 use log_format::event::{Absence, ProblemCode};
 use log_format::ids::HostId;
-use projections::decide::{Compute, ComputeCommand, Report};
+use projections::decide::{Compute, ComputeCommand, ProbeVerdict, Report};
 use projections::plan::alone;
 use projections::plan::leases::{Promised, Situation};
 use projections::plan::reconciler::{Effect, Reconciler};
@@ -83,6 +83,10 @@ impl Shell {
             None if self.landed.contains(name) => Some(Moment::After),
             None => self.reconciler.as_ref()?.is_waiting(name).then_some(Moment::Before),
         }
+    }
+
+    pub(super) fn probe_verdict(&self, network: &str) -> Option<ProbeVerdict> {
+        self.watch.as_ref()?.verdicts().get(network).copied()
     }
 
     pub(super) fn is_sending(&self) -> bool {

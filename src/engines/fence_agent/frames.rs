@@ -3,10 +3,12 @@
 //! ```text
 //! notice: Ethernet, type 0x88b5 | "PLSD" kind entries 0 0 | host | entries: server epoch signature
 //! ```
-//! Numbers are little-endian. `palisade_lease.c` reads claims, too.
+//! Numbers are little-endian. In a beacon, a doubt and a reply, an entry has the network's number
+//! in place of the epoch, and a reply has a host in place of the server. `palisade_lease.c` reads
+//! claims and marked questions, too.
 
 use std::hash::Hasher;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use engine_protocol::fencing::agent::{Frame, Notice};
 use engine_protocol::fencing::{FenceKey, ProbedNetwork};
@@ -16,13 +18,17 @@ use log_format::ids::{Epoch, HostId, VpsId};
 use siphasher::sip::SipHasher24;
 
 use crate::network::deadline::network_number;
-use crate::network::neighbours::{BROADCAST, IPV6_TYPE, SHORTEST_FRAME, answer_in, question};
+use crate::network::neighbours::{BROADCAST, IPV6_TYPE, Question, SHORTEST_FRAME, answer_in};
 
 const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 /// The first type that IEEE 802 leaves to local use.
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
 const KINDS: [Notice; 5] = [Notice::Beacon, Notice::Ask, Notice::Here, Notice::Claim, Notice::Replaced];
+/// The kinds after those. An agent of 0.3.0 ignores them.
+const DOUBT: u8 = 5;
+const REPLY: u8 = 6;
+const REPLY_WITH_GATEWAY: u8 = 7;
 /// The most servers in one notice, which then has 798 bytes.
 const MAX_ENTRIES: usize = 24;
 const ENTRY_BYTES: usize = 32;
@@ -31,10 +37,12 @@ const UDP: u8 = 17;
 const LOOP_PORTS: [u16; 2] = [10_500, 19_000];
 const DISCARD_PORT: u16 = 9;
 
-/// One probe port.
+/// The interface from which a network is probed.
 pub(crate) struct Wire<'a> {
     pub(crate) key: FenceKey,
     pub(crate) mac: Mac,
+    /// The host's address there.
+    pub(crate) address: Option<Ipv4Addr>,
     pub(crate) network: &'a ProbedNetwork,
 }
 
@@ -74,19 +82,36 @@ impl Wire<'_> {
     pub(crate) fn encode(&self, frame: &Frame) -> Vec<Vec<u8>> {
         match frame {
             Frame::Has(..) => Vec::new(),
-            Frame::WhoHas(address, to) => Vec::from_iter(question(self.mac, *address, *to)),
+            Frame::WhoHas(address, to) => self.question(*address, *to, [0; 4]),
+            Frame::WhoServes(address, to) => self.question(*address, Some(*to), MAGIC),
+            Frame::Doubt(host) => vec![self.notice((DOUBT, *host), &[self.beacon()])],
+            Frame::Reply { doubters, reaches_gateway } => {
+                let kind = if *reaches_gateway { REPLY_WITH_GATEWAY } else { REPLY };
+                let (_, network) = self.beacon();
+                let entry = |host: &HostId| (VpsId::new(u128::from(host.get()).to_le_bytes()), network);
+                let entries = Vec::from_iter(doubters.iter().map(entry));
+                entries.chunks(MAX_ENTRIES).map(|some| self.notice((kind, HostId::default()), some)).collect()
+            }
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
             Frame::Notice(Notice::Beacon, host, _) => {
-                vec![self.notice((Notice::Beacon, *host), &[self.beacon()])]
+                vec![self.notice((Notice::Beacon as u8, *host), &[self.beacon()])]
             }
             Frame::Notice(kind, host, servers) => {
-                servers.chunks(MAX_ENTRIES).map(|some| self.notice((*kind, *host), some)).collect()
+                servers.chunks(MAX_ENTRIES).map(|some| self.notice((*kind as u8, *host), some)).collect()
             }
         }
     }
 
-    fn notice(&self, (kind, host): (Notice, HostId), servers: &[(VpsId, Epoch)]) -> Vec<u8> {
-        let (kind, host) = (kind as u8, host.get());
+    /// A question from 0.0.0.0 would lay claim to the address (RFC 5227). So a host without an
+    /// address asks from a link-local one (RFC 3927).
+    fn question(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
+        let [.., high, low] = self.mac.0;
+        let from = self.address.unwrap_or(Ipv4Addr::new(169, 254, high.clamp(1, 254), low));
+        Vec::from_iter(Question { sender: self.mac, from, address, to, mark }.frame())
+    }
+
+    fn notice(&self, (kind, host): (u8, HostId), servers: &[(VpsId, Epoch)]) -> Vec<u8> {
+        let host = host.get();
         let entry = |(vps, epoch): &(VpsId, Epoch)| {
             let signature = self.signature((kind, host), &vps.get(), epoch.get());
             [&vps.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
@@ -125,7 +150,7 @@ impl Wire<'_> {
     fn read_notice(&self, payload: &[u8]) -> Option<Frame> {
         let ([kind, count, ..], rest) = payload.strip_prefix(&MAGIC)?.split_first_chunk::<4>()?;
         let (host, entries) = rest.split_first_chunk::<8>()?;
-        let (notice, host) = (*KINDS.get(usize::from(*kind))?, u64::from_le_bytes(*host));
+        let host = u64::from_le_bytes(*host);
         let signed = |entry: &[u8]| {
             let (server, rest) = entry.split_first_chunk::<16>()?;
             let (epoch, signature) = rest.split_first_chunk::<8>()?;
@@ -134,11 +159,24 @@ impl Wire<'_> {
                 .then(|| (VpsId::new(*server), Epoch::new(epoch)))
         };
         let entries = entries.chunks_exact(ENTRY_BYTES).take(usize::from(*count).min(MAX_ENTRIES));
-        let mut servers = entries.map(signed).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
-        if notice == Notice::Beacon {
-            (std::mem::take(&mut servers) == [self.beacon()]).then_some(())?;
+        let servers = entries.map(signed).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
+        let host = HostId::new(host);
+        let is_of_network = servers.iter().all(|(_, network)| *network == self.beacon().1);
+        match *kind {
+            DOUBT => is_of_network.then_some(Frame::Doubt(host)),
+            REPLY | REPLY_WITH_GATEWAY => {
+                let doubter = |(id, _): &(VpsId, Epoch)| HostId::new(u128::from_le_bytes(id.get()) as u64);
+                let doubters = servers.iter().map(doubter).collect();
+                is_of_network
+                    .then_some(Frame::Reply { doubters, reaches_gateway: *kind == REPLY_WITH_GATEWAY })
+            }
+            _ => match *KINDS.get(usize::from(*kind))? {
+                Notice::Beacon => is_of_network.then(|| Frame::Notice(Notice::Beacon, host, Vec::new())),
+                notice @ (Notice::Ask | Notice::Here | Notice::Claim | Notice::Replaced) => {
+                    Some(Frame::Notice(notice, host, servers))
+                }
+            },
         }
-        Some(Frame::Notice(notice, HostId::new(host), servers))
     }
 }
 
@@ -160,12 +198,14 @@ mod tests {
             gateway,
             guest,
             peers: vec![],
+            is_unshared: false,
+            is_unused: false,
         }
     }
 
     fn wire(network: &ProbedNetwork, key: u8, host: u64) -> Wire<'_> {
         let key = FenceKey([key; 16]);
-        Wire { key, mac: probe_mac(key, HostId::new(host), &network.name), network }
+        Wire { key, mac: probe_mac(key, HostId::new(host), &network.name), address: None, network }
     }
 
     fn claim(servers: u8) -> Frame {
@@ -182,17 +222,34 @@ mod tests {
         let beacon = Frame::Notice(Notice::Beacon, HostId::new(2), vec![]);
         let heard =
             |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|own| own.0);
-        for frame in [claim(24), beacon.clone()] {
+        let doubt = Frame::Doubt(HostId::new(2));
+        let reply = |reaches_gateway| Frame::Reply { doubters: vec![HostId::new(1)], reaches_gateway };
+        for frame in [claim(24), beacon.clone(), doubt.clone(), reply(false), reply(true)] {
             assert_eq!(heard(&frame, wire(&lan, 1, 1)), Some(frame.clone()));
             assert_eq!(heard(&frame, wire(&lan, 9, 1)), None);
         }
-        assert_eq!(heard(&beacon, wire(&other, 1, 1)), None);
+        for frame in [beacon, doubt, reply(true)] {
+            assert_eq!(heard(&frame, wire(&other, 1, 1)), None);
+        }
         assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 2)), Some(Frame::Loop));
         assert_eq!(heard(&Frame::Loop, wire(&lan, 1, 1)), None);
         assert_eq!(
             Vec::from_iter(wire(&lan, 1, 2).encode(&claim(25)).iter().map(Vec::len)),
             [NOTICE_BYTES, 62]
         );
+    }
+
+    #[test]
+    fn no_question_lays_claim_to_an_address() {
+        let lan = network("lan");
+        let sender = |address| {
+            let question = Frame::WhoHas(lan.gateway, None);
+            let frame = Wire { address, ..wire(&lan, 1, 2) }.encode(&question).remove(0);
+            Ipv4Addr::from(<[u8; 4]>::try_from(&frame[28..32]).unwrap())
+        };
+        let own = Ipv4Addr::new(192, 0, 2, 5);
+        assert_eq!(sender(Some(own)), own);
+        assert!(sender(None).is_link_local());
     }
 
     proptest! {

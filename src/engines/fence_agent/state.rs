@@ -9,25 +9,16 @@ use engine_protocol::fencing::agent::{Act, Agent, Frame, Held};
 use engine_protocol::fencing::{Findings, Orders, ProbedNetwork};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, VpsId};
-use pcap::{Active, Capture};
-use rustix::event::epoll;
 
-use super::frames::{Wire, probe_mac};
+use super::frames::probe_mac;
+use super::port::Port;
 use crate::network::deadline::{Classifier, KernelIds, network_number};
-use crate::network::probe::{Interfaces, OwnAddresses};
+use crate::network::probe::Interfaces;
+use crate::network::sip::standby::Questions;
 use crate::process::since_boot;
 
 /// How often the kernel's state of all fenced servers is read.
 const LOOK_INTERVAL: Duration = Duration::from_millis(400);
-/// The most frames that are read from one port before the others get their turn.
-const MAX_FRAMES: usize = 256;
-
-struct Port {
-    network: ProbedNetwork,
-    mac: Mac,
-    capture: Capture<Active>,
-    own: OwnAddresses,
-}
 
 pub(super) struct State {
     frames: Arc<OwnedFd>,
@@ -40,6 +31,7 @@ pub(super) struct State {
     /// One port of each fenced server that runs.
     servers: BTreeMap<VpsId, u32>,
     held: Vec<Held>,
+    questions: Questions,
     next_look: Duration,
     next_tick: Duration,
 }
@@ -59,6 +51,7 @@ impl State {
             ports: BTreeMap::new(),
             servers: BTreeMap::new(),
             held: Vec::new(),
+            questions: Questions::default(),
             next_look: now,
             next_tick: now,
         }
@@ -120,6 +113,7 @@ impl State {
             port.own = interfaces.own_addresses(&port.network);
             !networks.iter().any(|network| has_same_port(&port.network, network))
                 || !interfaces.is_plugged(*number, Some(&port.network.bridge))
+                || !port.is_current(interfaces)
         };
         let surplus = Vec::from_iter(self.ports.extract_if(.., is_surplus).map(|(number, _)| number));
         let lacks = |network: &&ProbedNetwork| {
@@ -140,21 +134,25 @@ impl State {
         (surplus, missing)
     }
 
-    pub(super) fn add_port(
-        &mut self,
-        network: ProbedNetwork,
-        mac: Mac,
-        (number, capture): (u32, Capture<Active>),
-        interfaces: &Interfaces,
-    ) {
+    pub(super) fn add_port(&mut self, port: Port) {
+        let number = port.number;
         let guarded = self.classifier.as_ref().map_or(Ok(()), |classifier| classifier.guard_probe(number));
-        let data = epoll::EventData::new_u64(number.into());
-        let watched = epoll::add(&self.frames, &capture, data, epoll::EventFlags::IN).map_err(Into::into);
-        if let Err(error) = guarded.and(watched) {
-            tracing::warn!(network = network.name, "cannot set a probe port up: {error}");
+        if let Err(error) = guarded.and(port.register(&self.frames)) {
+            tracing::warn!(network = port.network.name, "cannot set a probe port up: {error}");
         }
-        self.ports.insert(number, Port { own: interfaces.own_addresses(&network), network, mac, capture });
+        self.ports.insert(number, port);
         self.pass_orders_on(since_boot());
+    }
+
+    /// The networks whose gateway misses its probes, each with the MAC address of its probe port.
+    pub(super) fn networks_in_doubt(&self, now: Duration) -> Vec<(ProbedNetwork, Mac)> {
+        let port_of = |name: &str| self.ports.values().find(|port| port.network.name == name);
+        let ports = self.agent.networks_in_doubt(now).filter_map(port_of);
+        ports.map(|port| (port.network.clone(), port.mac)).collect()
+    }
+
+    pub(super) fn hear_traffic(&mut self, network: &str, now: Duration) {
+        self.agent.hear_traffic(network, now);
     }
 
     /// Reads the frames of these ports, does what is due, and returns when to call it again.
@@ -162,6 +160,7 @@ impl State {
         if self.next_look <= now {
             self.next_look = now + LOOK_INTERVAL;
             self.look();
+            self.questions.take_answered(now).into_iter().for_each(|vps| self.agent.hear_sip(vps, now));
         }
         let mut acts = Vec::new();
         for number in ready.filter_map(|number| u32::try_from(number).ok()) {
@@ -170,7 +169,7 @@ impl State {
         if self.next_tick <= now {
             self.next_tick = self.agent.tick(&self.held, now, &mut acts);
         }
-        acts.into_iter().for_each(|act| self.carry_out(act));
+        acts.into_iter().for_each(|act| self.carry_out(act, now));
         self.next_tick
     }
 
@@ -187,35 +186,32 @@ impl State {
     }
 
     fn read(&mut self, number: u32, now: Duration, acts: &mut Vec<Act>) {
-        let Some(Port { network, mac, capture, .. }) = self.ports.get_mut(&number) else { return };
-        let wire = Wire { key: self.orders.key, mac: *mac, network };
-        for _ in 0..MAX_FRAMES {
-            let (frame, source) = match capture.next_packet().map(|packet| wire.decode(packet.data)) {
-                Ok(Some(heard)) => heard,
-                Ok(None) => continue,
-                Err(pcap::Error::TimeoutExpired) => return,
-                // The port has gone, and would end every wait until the next upkeep.
-                Err(_) => return epoll::delete(&self.frames, &*capture).unwrap_or_default(),
-            };
+        let Some(port) = self.ports.get_mut(&number) else { return };
+        let key = self.orders.key;
+        for (frame, source) in port.receive(key, &self.frames) {
+            let network = &port.network;
             let is_gateway = matches!(frame, Frame::Has(address, _) if address == network.gateway);
             let classifier = self.classifier.as_mut().filter(|_| is_gateway);
             // Without the key in the kernel no claim could end a lease, so the answer renews none.
             if classifier
-                .is_none_or(|own| own.set_gateway(network_number(&network.name), wire.key, source).is_ok())
+                .is_none_or(|own| own.set_gateway(network_number(&network.name), key, source).is_ok())
             {
                 self.agent.hear((&network.name, &frame), &self.held, now, acts);
             }
         }
     }
 
-    fn carry_out(&mut self, act: Act) {
+    fn carry_out(&mut self, act: Act, now: Duration) {
         match act {
             Act::Send(name, frame) => {
-                let Some(port) = self.ports.values_mut().find(|port| port.network.name == name) else {
-                    return;
-                };
-                let wire = Wire { key: self.orders.key, mac: port.mac, network: &port.network };
-                wire.encode(&frame).into_iter().for_each(|bytes| drop(port.capture.sendpacket(bytes)));
+                if let Some(port) = self.ports.values_mut().find(|port| port.network.name == name) {
+                    port.send(self.orders.key, &frame);
+                }
+            }
+            Act::AskSip(target) => {
+                if let Some(network) = self.orders.networks.iter().find(|own| own.name == target.network) {
+                    let _counts_as_silence = self.questions.ask(&target, network.guest, now);
+                }
             }
             Act::Renew(vps, at) => drop(self.keep(vps, Some(at), Epoch::default())),
             Act::Confirm(vps, epoch) => drop(self.keep(vps, None, epoch)),

@@ -60,7 +60,7 @@ pub(crate) struct Classifier {
     fences: HashMap<MapData, u32, gates::FenceWords>,
     gateways: HashMap<MapData, u64, [u64; 3]>,
     kept: HashMap<MapData, [u64; 2], [u64; 2]>,
-    seen: HashMap<MapData, [u64; 2], [u64; 2]>,
+    seen: HashMap<MapData, [u64; 2], [u64; 4]>,
     /// The nanoseconds by which a time namespace puts this process's boot clock ahead.
     clock_offset: i128,
 }

@@ -3,12 +3,14 @@
 //! The frames have the bridge's own MAC address, since a provider may lock a port that shows
 //! another one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
 use engine_protocol::AddressProbe;
+use engine_protocol::fencing::budget::{Budget, SERVICE_SHARE};
 use etherparse::{Icmpv6Type, PacketBuilder};
 use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture, Direction};
@@ -16,6 +18,8 @@ use pcap::{Active, Capture, Direction};
 use super::netlink::{self, Link};
 use super::ports;
 use crate::problem::{IoContext, failed, missing};
+use crate::process::since_boot;
+use crate::records::held;
 
 pub(crate) const BROADCAST: [u8; 6] = [0xff; 6];
 pub(crate) const IPV6_TYPE: [u8; 2] = [0x86, 0xdd];
@@ -23,11 +27,11 @@ pub(crate) const SHORTEST_FRAME: usize = 60;
 const ARP_TYPE: [u8; 2] = [0x08, 0x06];
 const VLAN_TYPE: [u8; 2] = [0x81, 0x00];
 /// Ethernet, IPv4, the lengths of their addresses, and the first byte of the operation.
-const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
+pub(super) const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
 const SOLICITATION: u8 = 135;
 const ADVERTISEMENT: u8 = 136;
 const ICMPV6: u8 = 58;
-/// Each question is sent twice, since a frame can be lost.
+/// A question without an answer is sent twice, since a frame can be lost.
 const ROUNDS: usize = 2;
 /// A machine on a switch answers within a millisecond or two, and a new server waits for this.
 const ANSWER_WAIT: Duration = Duration::from_millis(30);
@@ -37,33 +41,67 @@ const BUFFER_BYTES: i32 = 256 << 10;
 /// The most frames that are read in one round, however busy the network is.
 const MAX_FRAMES: usize = 4_096;
 
-/// The frame that asks for an address: everybody, or only the machine `to`.
-pub(crate) fn question(sender: Mac, address: IpAddr, to: Option<Mac>) -> Option<Vec<u8>> {
-    match address {
-        // A probe without a sender's address, as in RFC 5227, changes no ARP cache.
-        IpAddr::V4(address) => {
-            let to = to.map_or(BROADCAST, |to| to.0);
-            let header = [&to[..], &sender.0, &ARP_TYPE].concat();
-            let mut frame = [&header[..], &ARP_START, &[1], &sender.0, &[0; 10], &address.octets()].concat();
-            frame.resize(SHORTEST_FRAME, 0);
-            Some(frame)
+/// The engine service's share of the host's budget for ARP.
+static BUDGET: Mutex<Budget> = Mutex::new(Budget::new());
+/// The results of the latest probes. It is locked during a probe, so that those of servers which
+/// are added at the same time ask for no address twice.
+static RESULTS: Mutex<BTreeMap<Asked, Outcome>> = Mutex::new(BTreeMap::new());
+
+/// A bridge, a VLAN and an address.
+type Asked = (String, Option<u16>, IpAddr);
+
+struct Outcome {
+    ended_at: Duration,
+    holders: Vec<Mac>,
+}
+
+/// An ARP request or a neighbour solicitation.
+pub(crate) struct Question {
+    pub(crate) sender: Mac,
+    /// The sender's address for ARP. With 0.0.0.0 the question lays claim to `address` (RFC 5227).
+    pub(crate) from: Ipv4Addr,
+    pub(crate) address: IpAddr,
+    /// The only machine that is asked; `None`: all are.
+    pub(crate) to: Option<Mac>,
+    /// Goes where receivers ignore it: into the target's MAC address, or the reserved field.
+    pub(crate) mark: [u8; 4],
+}
+
+impl Question {
+    pub(crate) fn frame(&self) -> Option<Vec<u8>> {
+        match self.address {
+            IpAddr::V4(address) => {
+                let to = self.to.map_or(BROADCAST, |to| to.0);
+                let header = [&to[..], &self.sender.0, &ARP_TYPE, &ARP_START, &[1]].concat();
+                let target = [&self.mark[..], &[0; 2], &address.octets()].concat();
+                let mut frame = [&header[..], &self.sender.0, &self.from.octets(), &target].concat();
+                frame.resize(SHORTEST_FRAME, 0);
+                Some(frame)
+            }
+            IpAddr::V6(address) => self.solicitation(address),
         }
-        IpAddr::V6(address) => solicitation(sender, address, to),
+    }
+
+    fn solicitation(&self, address: Ipv6Addr) -> Option<Vec<u8>> {
+        let [a, b, c, d, e, f] = self.sender.0;
+        let [.., x, y, z] = address.octets();
+        let link_local = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
+        let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
+        let to = self.to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
+        let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: self.mark };
+        let body = [&address.octets()[..], &[1, 1], &self.sender.0].concat();
+        let packet =
+            PacketBuilder::ethernet2(self.sender.0, to).ipv6(link_local, group, u8::MAX).icmpv6(kind);
+        let mut frame = Vec::new();
+        packet.write(&mut frame, &body).ok()?;
+        Some(frame)
     }
 }
 
-fn solicitation(sender: Mac, address: Ipv6Addr, to: Option<Mac>) -> Option<Vec<u8>> {
-    let [a, b, c, d, e, f] = sender.0;
-    let [.., x, y, z] = address.octets();
-    let link_local = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
-    let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
-    let to = to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
-    let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: [0; 4] };
-    let body = [&address.octets()[..], &[1, 1], &sender.0].concat();
-    let packet = PacketBuilder::ethernet2(sender.0, to).ipv6(link_local, group, u8::MAX).icmpv6(kind);
-    let mut frame = Vec::new();
-    packet.write(&mut frame, &body).ok()?;
-    Some(frame)
+/// Waits until the budget allows the engine service one more ARP frame.
+pub(crate) fn await_turn() {
+    let turn = held(&BUDGET).book(SERVICE_SHARE, since_boot());
+    thread::sleep(turn.saturating_sub(since_boot()));
 }
 
 /// The address that a frame answers for, and who has it; `None`: the frame is no answer.
@@ -116,6 +154,26 @@ fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Ve
 
 /// Those addresses of a probe that a machine has, with its MAC address. This host counts too.
 pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
+    let arrived_at = since_boot();
+    let key = |address: &IpAddr| (probe.bridge.clone(), probe.vlan, *address);
+    let mut results = held(&RESULTS);
+    results.retain(|_, outcome| arrived_at < outcome.ended_at);
+    let mut rest = probe.clone();
+    rest.addresses.retain(|address| !results.contains_key(&key(address)));
+    let answers = if rest.addresses.is_empty() { BTreeSet::new() } else { ask_network(&rest)? };
+    for address in &rest.addresses {
+        let holders = answers.iter().filter(|(own, _)| own == address).map(|(_, mac)| *mac).collect();
+        results.insert(key(address), Outcome { ended_at: since_boot(), holders });
+    }
+    let mut found = BTreeSet::new();
+    for address in &probe.addresses {
+        let holders = results.get(&key(address)).into_iter().flat_map(|outcome| &outcome.holders);
+        found.extend(holders.map(|mac| (*address, *mac)));
+    }
+    Ok(Vec::from_iter(found))
+}
+
+fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem> {
     let links = netlink::links().doing("list the host's interfaces")?;
     let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
     let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;
@@ -125,15 +183,27 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     for device in devices_for(&links, bridge, probe.vlan) {
         captures.push(listen(device, probe.vlan).map_err(unable)?);
     }
-    let frame_for = |address: &IpAddr| with_tag(question(sender, *address, None)?, probe.vlan);
-    let questions = Vec::from_iter(probe.addresses.iter().filter_map(frame_for));
+    let mut own = netlink::addresses().doing("list the host's addresses")?;
+    own.retain(|prefix| prefix.link == Some(bridge.number));
+    let frame_for = |address: IpAddr| {
+        // An ordinary request claims nothing, and passes the switches that drop probes.
+        let near = own.iter().find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
+        let from = match near.map(|prefix| prefix.net.addr()) {
+            Some(IpAddr::V4(from)) => from,
+            Some(IpAddr::V6(_)) | None => Ipv4Addr::UNSPECIFIED,
+        };
+        with_tag(Question { sender, from, address, to: None, mark: [0; 4] }.frame()?, probe.vlan)
+    };
     // A host does not hear its own questions.
-    let of_host = netlink::addresses().doing("list the host's addresses")?;
-    let on_bridge = of_host.iter().filter(|prefix| prefix.link == Some(bridge.number));
-    let mut answers = BTreeSet::from_iter(on_bridge.map(|prefix| (prefix.net.addr(), sender)));
+    let mut answers = BTreeSet::from_iter(own.iter().map(|prefix| (prefix.net.addr(), sender)));
     for _ in 0..ROUNDS {
-        for capture in &mut captures {
-            questions.iter().try_for_each(|frame| capture.sendpacket(frame.as_slice())).map_err(unable)?;
+        let is_open = |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
+        for frame in probe.addresses.iter().copied().filter(is_open).filter_map(frame_for) {
+            await_turn();
+            captures
+                .iter_mut()
+                .try_for_each(|capture| capture.sendpacket(frame.as_slice()))
+                .map_err(unable)?;
         }
         thread::sleep(ANSWER_WAIT);
         for capture in &mut captures {
@@ -145,7 +215,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     }
     // The kernel takes tens of milliseconds to close a capture, so the answer does not wait.
     drop(thread::Builder::new().spawn(move || drop(captures)));
-    Ok(answers.into_iter().filter(|(address, _)| probe.addresses.contains(address)).collect())
+    Ok(answers)
 }
 
 #[cfg(test)]
@@ -156,13 +226,20 @@ mod tests {
     const HOLDER: Mac = Mac([2, 0, 0, 0, 0, 2]);
 
     #[test]
-    fn a_question_claims_no_address_and_is_no_answer() {
-        let frame = question(SENDER, [192, 0, 2, 20].into(), None).unwrap();
-        assert_eq!(frame[6..12], SENDER.0);
-        assert_eq!(frame[28..32], [0; 4]);
-        assert_eq!(frame[38..42], [192, 0, 2, 20]);
-        assert_eq!(answer_in(&frame), None);
-        assert_eq!(answer_in(&question(SENDER, "2001:db8::20".parse().unwrap(), None).unwrap()), None);
+    fn a_question_has_its_mark_where_the_classifier_reads_it_and_is_no_answer() {
+        let from = Ipv4Addr::new(192, 0, 2, 5);
+        let frame = |address: &str| {
+            Question { sender: SENDER, from, address: address.parse().unwrap(), to: None, mark: *b"mark" }
+                .frame()
+                .unwrap()
+        };
+        let request = frame("192.0.2.20");
+        assert_eq!(request[6..12], SENDER.0);
+        assert_eq!(request[28..42], [&from.octets()[..], b"mark\0\0", &[192, 0, 2, 20]].concat());
+        assert_eq!(answer_in(&request), None);
+        let solicitation = frame("2001:db8::20");
+        assert_eq!(solicitation[58..62], *b"mark");
+        assert_eq!(answer_in(&solicitation), None);
     }
 
     #[test]

@@ -35,6 +35,7 @@ const IFF_LOWER_UP: u32 = 0x1_0000;
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_IFNAME: u16 = 3;
 const IFLA_MTU: u16 = 4;
+const IFLA_LINK: u16 = 5;
 const IFLA_MASTER: u16 = 10;
 const IFLA_LINKINFO: u16 = 18;
 const IFLA_IFALIAS: u16 = 20;
@@ -85,6 +86,8 @@ pub(crate) struct Link {
     pub(crate) has_carrier: bool,
     /// The interface index of the bridge that this interface is a port of.
     pub(super) master: Option<u32>,
+    /// The interface index of the interface that a VLAN lies on.
+    pub(super) parent: Option<u32>,
     /// The STP forward delay in hundredths of a second, if the interface is a bridge.
     pub(super) forward_delay: Option<u32>,
     /// Whether the interface is a bridge that keeps VLANs apart.
@@ -119,6 +122,7 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
             has_carrier: read_u32(body.get(8..))? & IFF_LOWER_UP != 0,
             master: read_u32(of_link(IFLA_MASTER)),
+            parent: read_u32(of_link(IFLA_LINK)),
             forward_delay: read_u32(of_bridge(IFLA_BR_FORWARD_DELAY)),
             filters_vlans: matches!(of_bridge(IFLA_BR_VLAN_FILTERING), Some([1])),
             peer_namespace: read_u32(of_link(IFLA_LINK_NETNSID)),

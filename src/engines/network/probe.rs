@@ -9,6 +9,7 @@ use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture, Direction};
 
 use super::netlink::{self, Link};
+use super::outlet::Outlet;
 use super::sip::private_link::new_namespace;
 use super::wake::inside;
 use super::{batch, ip, ports};
@@ -50,6 +51,11 @@ impl Interfaces {
         ports::named(&self.links, &network.bridge).is_some_and(|own| {
             own.kind == "bridge" && own.is_up && (network.vlan.is_none() || own.filters_vlans)
         })
+    }
+
+    pub(crate) fn outlet(&self, network: &ProbedNetwork) -> Option<Outlet> {
+        let is_of_use = !network.is_unshared && !self.own_addresses(network).is_gateway;
+        Outlet::choose(&self.links, &self.addresses, network).filter(|_| is_of_use)
     }
 
     pub(crate) fn own_addresses(&self, network: &ProbedNetwork) -> OwnAddresses {

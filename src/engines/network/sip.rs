@@ -2,6 +2,7 @@
 
 pub(crate) mod private_link;
 pub(crate) mod round;
+pub(crate) mod standby;
 
 use std::net::SocketAddr;
 

@@ -131,8 +131,8 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     check_cards(definition)
 }
 
-fn check_orders(Orders { networks, watched, .. }: &Orders) -> Result<(), Problem> {
-    if networks.len() > MAX_PROBED_NETWORKS || watched.len() > MAX_WATCHED_SERVERS {
+fn check_orders(Orders { networks, watched, sip_targets, .. }: &Orders) -> Result<(), Problem> {
+    if networks.len() > MAX_PROBED_NETWORKS || watched.len().max(sip_targets.len()) > MAX_WATCHED_SERVERS {
         let most = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
         return Err(invalid(format!("a fence agent watches at most {most}")));
     }

@@ -167,8 +167,6 @@ impl Service {
         let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { return };
         let Some(guest) = guest(&self.places.of(vps)) else { return };
         tracing::info!(%vps, "plugged in a server whose lease had run out");
-        if let Err(problem) = guest.announce() {
-            tracing::warn!(%vps, "cannot announce a server: {problem}");
-        }
+        self.announcer.begin(vps, guest.as_ref());
     }
 }

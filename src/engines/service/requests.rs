@@ -223,7 +223,7 @@ impl Service {
             None => self.boot(fence, definition)?,
         };
         self.take_over_deadlines(fence.vps);
-        Ok(announce_and_get_state(&place, guest.as_ref(), definition))
+        Ok(self.announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
     /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
@@ -251,7 +251,7 @@ impl Service {
         let limited = self.change_limits(&place, definition);
         self.repair(&place, guest.as_ref(), definition).and(limited)?;
         self.take_over_deadlines(fence.vps);
-        Ok(announce_and_get_state(&place, guest.as_ref(), definition))
+        Ok(self.announce_and_get_state(&place, guest.as_ref(), definition))
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
@@ -337,6 +337,7 @@ impl Service {
         let place = self.places.of(fence.vps);
         let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
         self.filters.set_mac(&place, guest.as_ref(), mac)?;
+        self.announcer.enqueue(fence.vps);
         Ok(health::running_state(&place, guest.as_ref()))
     }
 
@@ -371,13 +372,16 @@ impl Service {
         let take = || engine(store.kind().engine()).snapshot(&place, store.as_ref(), point, context);
         self.with_snapshot_hook(&place, context, take).map_err(unproven)
     }
-}
 
-fn announce_and_get_state(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Running {
-    if definition.card.is_some()
-        && let Err(problem) = guest.announce()
-    {
-        tracing::warn!(vps = %place.vps, "cannot announce a server: {problem}");
+    fn announce_and_get_state(
+        &self,
+        place: &InstanceDir,
+        guest: &dyn Guest,
+        definition: &RunConfig,
+    ) -> Running {
+        if definition.card.is_some() {
+            self.announcer.begin(place.vps, guest);
+        }
+        health::running_state(place, guest)
     }
-    health::running_state(place, guest)
 }

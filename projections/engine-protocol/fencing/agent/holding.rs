@@ -1,5 +1,6 @@
 //! The source's side: when a lease that has ended opens again, and what a standby is told.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -10,18 +11,29 @@ use super::{Act, Frame, Gateway, Held, Notice};
 /// A lease opens again after so long in which the gateway has answered every question, no claim
 /// has come, and no other machine has answered for the server's address.
 const LISTENING_LASTS: Duration = Duration::from_secs(2);
-/// How often the network is asked for that address.
+/// How often the network is asked for that address, and how long an answer is awaited.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
+/// It is asked so many times, since a frame can be lost.
+const QUESTIONS: u8 = 2;
 /// For so long a server that is off the network counts as here, since it is about to open. After
 /// that it must not hold its failover up.
 const OPENS_WITHIN: Duration = Duration::from_secs(10);
 /// The shortest time between two answers about one server.
 const ANSWER_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The time in which nothing has spoken against opening a lease.
+#[derive(Debug, Clone, Copy)]
+struct Listening {
+    since: Duration,
+    /// The questions for the server's address in that time.
+    questions: u8,
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Server {
-    /// Since when nobody else has answered for its address, and when that was last asked.
-    listening: Option<(Duration, Duration)>,
+    listening: Option<Listening>,
+    /// When the network was last asked for its address.
+    asked_at: Option<Duration>,
     /// Since when standbys have been told that it is here, although it is off the network.
     promised_since: Option<Duration>,
     answered_at: Option<Duration>,
@@ -29,13 +41,16 @@ struct Server {
     replaced_in: Epoch,
 }
 
-/// It has one entry for each server that is held.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Holding(BTreeMap<VpsId, Server>);
+pub(super) struct Holding {
+    /// It has one entry for each server that is held.
+    servers: BTreeMap<VpsId, Server>,
+    last_tick: Duration,
+}
 
 impl Holding {
     pub(super) fn is_replaced(&self, held: &Held) -> bool {
-        self.0.get(&held.vps).is_some_and(|server| held.gate.epoch < server.replaced_in)
+        self.servers.get(&held.vps).is_some_and(|server| held.gate.epoch < server.replaced_in)
     }
 
     pub(super) fn tick(
@@ -45,26 +60,54 @@ impl Holding {
         now: Duration,
         acts: &mut Vec<Act>,
     ) {
-        let before = std::mem::take(&mut self.0);
+        // A pause of the agent is no time in which it has listened.
+        let was_paused = std::mem::replace(&mut self.last_tick, now) + 2 * ASK_INTERVAL < now;
+        let before = std::mem::take(&mut self.servers);
+        let mut has_opened = false;
         for own in held {
             let mut server = before.get(&own.vps).copied().unwrap_or_default();
             let gateway = gateway_of(&own.network);
-            let steady_since = gateway.steady_since.filter(|_| gateway.is_reached(now));
-            match steady_since {
-                _ if own.gate.is_open(now) => (server.listening, server.promised_since) = (None, None),
-                Some(steady_since) if server.replaced_in <= own.gate.epoch => {
-                    server.listen(own, steady_since, now, acts);
-                }
-                Some(_) | None => server.listening = None,
+            let is_open = own.gate.is_open(now);
+            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= own.gate.epoch;
+            let quiet_since = gateway.steady_since.filter(|_| may_open).map(|at| at.max(own.gate.claimed_at));
+            server.listening = quiet_since.map(|quiet_since| {
+                let unbroken = server.listening.filter(|known| !was_paused && quiet_since <= known.since);
+                unbroken.unwrap_or(Listening { since: now, questions: 0 })
+            });
+            server.promised_since.take_if(|_| is_open);
+            if server.has_listened(now) && gateway.is_fresh(now) {
+                acts.push(Act::Renew(own.vps, now));
+                has_opened = true;
             }
-            self.0.insert(own.vps, server);
+            self.servers.insert(own.vps, server);
         }
+        // The budget lets many servers open only one after the other. Those that wait are still here.
+        for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
+            server.promised_since = None;
+        }
+    }
+
+    /// The next question for the address of a server that is about to open.
+    pub(super) fn ask(&mut self, held: &[Held], now: Duration) -> Option<Act> {
+        let rank = |own: &Held| {
+            let server = self.servers.get(&own.vps)?;
+            let questions = server.listening?.questions;
+            let is_claimed = now < own.gate.claimed_at + ASK_INTERVAL;
+            let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
+            is_due.then_some((Reverse(questions), server.asked_at))
+        };
+        let (_, own) = held.iter().filter_map(|own| Some((rank(own)?, own))).min_by_key(|(rank, _)| *rank)?;
+        let server = self.servers.get_mut(&own.vps)?;
+        server.listening.as_mut()?.questions += 1;
+        server.asked_at = Some(now);
+        Some(Act::Send(own.network.clone(), Frame::WhoHas(own.address, None)))
     }
 
     /// Another machine has answered for a server's address.
     pub(super) fn note_rival(&mut self, held: &Held, now: Duration) {
-        if let Some((since, _)) = self.0.get_mut(&held.vps).and_then(|server| server.listening.as_mut()) {
-            *since = now;
+        if let Some(listening) = self.servers.get_mut(&held.vps).and_then(|server| server.listening.as_mut())
+        {
+            *listening = Listening { since: now, questions: 0 };
         }
     }
 
@@ -76,7 +119,7 @@ impl Holding {
         (is_reached, now): (bool, Duration),
         acts: &mut Vec<Act>,
     ) -> bool {
-        let server = self.0.entry(held.vps).or_default();
+        let server = self.servers.entry(held.vps).or_default();
         if notice == Notice::Replaced {
             server.replaced_in = server.replaced_in.max(epoch);
         } else if notice == Notice::Ask && held.gate.epoch < epoch {
@@ -86,6 +129,7 @@ impl Holding {
         let is_due = server.answered_at.is_none_or(|at| at + ANSWER_INTERVAL <= now);
         let is_here = is_due
             && is_reached
+            && !held.gate.is_mute()
             && server.replaced_in <= held.gate.epoch
             && (held.gate.is_open(now) || now < *server.promised_since.get_or_insert(now) + OPENS_WITHIN);
         server.answered_at = if is_here { Some(now) } else { server.answered_at };
@@ -94,19 +138,14 @@ impl Holding {
 }
 
 impl Server {
-    fn listen(&mut self, held: &Held, steady_since: Duration, now: Duration, acts: &mut Vec<Act>) {
-        let is_new = self.listening.is_none();
-        let (since, asked_at) = self.listening.get_or_insert((now, now));
-        // A pause of the agent is no time in which it has listened.
-        if *asked_at + 2 * ASK_INTERVAL < now {
-            *since = now;
-        }
-        let quiet_since = steady_since.max(*since).max(held.gate.claimed_at);
-        if quiet_since + LISTENING_LASTS <= now {
-            acts.push(Act::Renew(held.vps, now));
-        } else if is_new || *asked_at + ASK_INTERVAL <= now {
-            *asked_at = now;
-            acts.push(Act::Send(held.network.clone(), Frame::WhoHas(held.address, None)));
-        }
+    fn has_waited_for_answer(&self, now: Duration) -> bool {
+        self.asked_at.is_none_or(|at| at + ASK_INTERVAL <= now)
+    }
+
+    fn has_listened(&self, now: Duration) -> bool {
+        self.has_waited_for_answer(now)
+            && self
+                .listening
+                .is_some_and(|own| own.since + LISTENING_LASTS <= now && QUESTIONS <= own.questions)
     }
 }

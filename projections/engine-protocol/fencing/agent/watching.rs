@@ -1,12 +1,12 @@
 //! The standby's side: whether a server of another host answers, and when claims have fenced it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::ids::{Epoch, HostId, VpsId};
 
-use super::{Act, Frame, Gateway, Notice};
-use crate::fencing::{Duty, Sighting, Watched};
+use super::{Act, Frame, Gateway, Notice, Standing};
+use crate::fencing::{Duty, Sighting, SipTarget, Watched};
 
 /// The time between two claims. One frame of a call renews a lease, so claims must be dense.
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
@@ -20,25 +20,96 @@ const SILENT_AFTER: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_millis(600);
 /// How often a server's host is asked. Claims come as seldom once they have fenced the server.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
-/// How often the server itself is asked while its host's agent does not answer.
-const ARP_INTERVAL: Duration = Duration::from_millis(500);
+/// After so long without its agent's answer, the server itself is asked.
+const AGENT_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
+/// How often it is asked then, as far as the budget allows, and how long an answer is awaited.
+const ARP_INTERVAL: Duration = Duration::from_millis(400);
 /// How often it is asked once it has been silent for long, and what is long.
 const SELDOM: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
+/// Silence takes so many questions without an answer.
+const MISSES: usize = 3;
+
+/// Who has answered for a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Voice {
+    /// The fence agent of its host.
+    Agent,
+    /// Its kernel, or its PBX.
+    Server,
+}
+
+/// What the watched servers of one host have in common.
+#[derive(Debug, Clone, Copy, Default)]
+struct Holder {
+    /// Whether one of them has answered without the agent. Some may then run while others do not.
+    is_alive: bool,
+    has_answered_lately: bool,
+    misses: usize,
+}
+
+impl Holder {
+    /// The budget cannot ask for each server of a dead host in time, so a few stand for all.
+    const fn is_silent(self) -> bool {
+        !self.is_alive && !self.has_answered_lately && MISSES <= self.misses
+    }
+
+    const fn is_undecided(self) -> bool {
+        !self.is_alive && self.misses < MISSES
+    }
+}
 
 #[derive(Debug, Clone)]
 struct Server {
     order: Watched,
     /// Since when it has been asked in vain, while the gateway answered.
     unanswered_since: Duration,
-    answered_at: Option<Duration>,
-    next_arp: Duration,
+    /// When it last answered, and how.
+    answer: Option<(Duration, Voice)>,
+    /// From when on it is asked itself.
+    arp_from: Duration,
+    asked_at: Option<Duration>,
+    /// Whether that question waits for its answer, and how many have got none.
+    is_awaited: bool,
+    misses: usize,
+    /// Whether the standby reached the gateway at the last tick, and what it knew of the host.
+    is_reached: bool,
+    holder: Holder,
     /// Since when it is claimed without a pause, and when it last was.
     claims: Option<(Duration, Duration)>,
 }
 
 impl Server {
+    fn new(order: &Watched, now: Duration) -> Self {
+        Self {
+            order: order.clone(),
+            unanswered_since: now,
+            answer: None,
+            arp_from: now + AGENT_ANSWERS_WITHIN,
+            asked_at: None,
+            is_awaited: false,
+            misses: 0,
+            is_reached: false,
+            holder: Holder::default(),
+            claims: None,
+        }
+    }
+
+    fn has_answered_lately(&self, now: Duration) -> bool {
+        self.answer.is_some_and(|(at, _)| now < at + SILENT_AFTER)
+    }
+
+    fn has_answered_itself(&self) -> bool {
+        self.answer.is_some_and(|(_, voice)| voice == Voice::Server)
+    }
+
     fn is_silent(&self, now: Duration) -> bool {
-        self.unanswered_since + SILENT_AFTER <= now
+        self.unanswered_since + SILENT_AFTER <= now && (MISSES <= self.misses || self.holder.is_silent())
+    }
+
+    fn count_silence_from(&mut self, now: Duration) {
+        self.unanswered_since = now;
+        self.is_awaited = false;
+        self.misses = 0;
     }
 
     fn is_fenced(&self) -> bool {
@@ -53,7 +124,7 @@ impl Server {
     }
 
     /// The claim that it needs now.
-    fn claim(&mut self, is_reached: bool, now: Duration) -> Option<Notice> {
+    fn claim(&mut self, now: Duration) -> Option<Notice> {
         let notice = match self.order.duty {
             Duty::Ask => None,
             Duty::ClaimIfSilent => self.is_silent(now).then_some(Notice::Claim),
@@ -61,17 +132,16 @@ impl Server {
             Duty::Replace => Some(Notice::Replaced),
         };
         let unbroken = self.claims.filter(|(_, last)| now <= *last + LONGEST_PAUSE);
-        self.claims = (is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |own| own.0), now));
+        self.claims = (self.is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |own| own.0), now));
         notice
     }
 
-    fn is_arp_due(&mut self, now: Duration) -> bool {
-        let lasted = now.saturating_sub(self.unanswered_since);
-        let is_due = self.order.duty != Duty::Replace && ARP_INTERVAL <= lasted && self.next_arp <= now;
-        if is_due {
-            self.next_arp = now + if lasted < SELDOM.1 { ARP_INTERVAL } else { SELDOM.0 };
-        }
-        is_due
+    fn is_arp_due(&self, now: Duration) -> bool {
+        let interval = if now < self.unanswered_since + SELDOM.1 { ARP_INTERVAL } else { SELDOM.0 };
+        self.order.duty != Duty::Replace
+            && self.is_reached
+            && self.arp_from <= now
+            && self.asked_at.is_none_or(|at| at + interval <= now)
     }
 }
 
@@ -97,24 +167,74 @@ impl Watching {
                     order: order.clone(),
                     ..known
                 },
-                None => Server {
-                    order: order.clone(),
-                    unanswered_since: now,
-                    answered_at: None,
-                    next_arp: now,
-                    claims: None,
-                },
+                None => Server::new(order, now),
             };
             self.servers.insert(key, server);
         }
     }
 
-    /// Whether something on a network depends on every answer of its gateway.
-    pub(super) fn is_urgent(&self, network: &str, now: Duration) -> bool {
-        self.servers.values().any(|server| {
-            let is_fresh = now < server.unanswered_since + SELDOM.1;
-            server.order.network == network && server.order.duty != Duty::Replace && is_fresh
-        })
+    /// The networks on which something depends on every answer of the gateway.
+    pub(super) fn urgent_networks(&self, now: Duration) -> BTreeSet<&str> {
+        let is_urgent =
+            |server: &&Server| server.order.duty != Duty::Replace && now < server.unanswered_since + SELDOM.1;
+        self.servers.values().filter(is_urgent).map(|server| server.order.network.as_str()).collect()
+    }
+
+    pub(super) fn standing_of(&self, target: &SipTarget) -> Standing {
+        match self.servers.get(&(target.vps, target.holder)) {
+            Some(server) if server.order.duty == Duty::Replace => Standing::Well,
+            Some(server) if server.has_answered_itself() => Standing::InDoubt,
+            Some(_) => Standing::Undisturbed,
+            None => Standing::Well,
+        }
+    }
+
+    fn count_misses(&mut self, gateway_of: impl Fn(&str) -> Gateway, now: Duration) {
+        let was_paused = std::mem::replace(&mut self.last_tick, now) + LONGEST_PAUSE < now;
+        let mut holders: BTreeMap<HostId, Holder> = BTreeMap::new();
+        for server in self.servers.values_mut() {
+            server.is_reached = gateway_of(&server.order.network).is_reached(now);
+            if !server.is_reached || was_paused {
+                server.count_silence_from(now);
+            }
+            if server.is_awaited && server.asked_at.is_some_and(|at| at + ARP_INTERVAL <= now) {
+                server.is_awaited = false;
+                server.misses = MISSES.min(server.misses + 1);
+            }
+            let holder = holders.entry(server.order.holder).or_default();
+            holder.is_alive |= server.has_answered_itself();
+            holder.has_answered_lately |= server.has_answered_lately(now);
+            holder.misses += if server.order.duty == Duty::Replace { 0 } else { server.misses };
+        }
+        for server in self.servers.values_mut() {
+            server.holder = holders.get(&server.order.holder).copied().unwrap_or_default();
+            // Its silence begins with its first question, which may have to wait for the budget.
+            if server.holder.is_alive && server.misses == 0 && !server.is_awaited {
+                server.unanswered_since = now;
+            }
+        }
+    }
+
+    /// The next question for a server. A kernel's answer does not count for one whose PBX has
+    /// fallen silent, unless its port knows that it serves others.
+    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(VpsId) -> bool, now: Duration) -> Option<Act> {
+        let rank = |server: &&mut Server| {
+            let is_undecided = (1..MISSES).contains(&server.misses);
+            (!server.holder.is_undecided(), !is_undecided, server.asked_at)
+        };
+        let server = self.servers.values_mut().filter(|server| server.is_arp_due(now)).min_by_key(rank)?;
+        server.asked_at = Some(now);
+        server.is_awaited = true;
+        let Watched { vps, address, mac, .. } = server.order;
+        #[cfg(bug = "served_phones_ignored")]
+        if log_format::planted::is_on("served_phones_ignored") && has_fallen_silent(vps) {
+            return None;
+        }
+        let frame = match has_fallen_silent(vps) {
+            true => Frame::WhoServes(address, mac),
+            false => Frame::WhoHas(address, Some(mac)),
+        };
+        Some(Act::Send(server.order.network.clone(), frame))
     }
 
     /// Returns whether dense claims are under way.
@@ -124,22 +244,15 @@ impl Watching {
         now: Duration,
         acts: &mut Vec<Act>,
     ) -> bool {
-        let was_paused = std::mem::replace(&mut self.last_tick, now) + LONGEST_PAUSE < now;
+        self.count_misses(gateway_of, now);
         let (asks, claims) = (self.next_ask <= now, self.next_claim <= now);
         self.next_ask = if asks { now + ASK_INTERVAL } else { self.next_ask };
         self.next_claim = if claims { now + CLAIM_INTERVAL } else { self.next_claim };
         let mut notices: BTreeMap<(String, Notice, HostId), Vec<(VpsId, Epoch)>> = BTreeMap::new();
         let mut is_dense = false;
         for server in self.servers.values_mut() {
-            let is_reached = gateway_of(&server.order.network).is_reached(now);
-            if !is_reached || was_paused {
-                server.unanswered_since = now;
-            }
-            let Watched { vps, holder, epoch, network, address, mac, duty } = server.order.clone();
-            if is_reached && server.is_arp_due(now) {
-                acts.push(Act::Send(network.clone(), Frame::WhoHas(address, Some(mac))));
-            }
-            let claim = server.claim(is_reached, now);
+            let Watched { vps, holder, epoch, duty, .. } = server.order;
+            let claim = server.claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
             is_dense |= is_counting;
             let notice = match claim {
@@ -147,7 +260,10 @@ impl Watching {
                 None if asks && duty != Duty::Replace => (Notice::Ask, epoch),
                 Some(_) | None => continue,
             };
-            notices.entry((network, notice.0, holder)).or_default().push((vps, notice.1));
+            notices
+                .entry((server.order.network.clone(), notice.0, holder))
+                .or_default()
+                .push((vps, notice.1));
         }
         let frame =
             |((network, notice, host), servers)| Act::Send(network, Frame::Notice(notice, host, servers));
@@ -156,9 +272,15 @@ impl Watching {
     }
 
     /// The servers with such an order have answered.
-    pub(super) fn answered(&mut self, is_meant: impl Fn(&Watched) -> bool, now: Duration) {
-        for server in self.servers.values_mut().filter(|server| is_meant(&server.order)) {
-            (server.unanswered_since, server.answered_at, server.next_arp) = (now, Some(now), now);
+    pub(super) fn answered(&mut self, is_meant: impl Fn(&Watched) -> bool, voice: Voice, now: Duration) {
+        // The successor answers for the address of a server that was replaced.
+        let asked = self.servers.values_mut().filter(|server| server.order.duty != Duty::Replace);
+        for server in asked.filter(|server| is_meant(&server.order)) {
+            server.count_silence_from(now);
+            server.answer = Some((now, voice));
+            if voice == Voice::Agent {
+                server.arp_from = now + AGENT_ANSWERS_WITHIN;
+            }
             server.claims.take_if(|_| server.order.duty == Duty::ClaimIfSilent);
         }
     }
@@ -166,8 +288,10 @@ impl Watching {
     pub(super) fn sightings(&self, now: Duration) -> Vec<Sighting> {
         let is_ticking = now <= self.last_tick + LONGEST_PAUSE;
         let sighting = |server: &Server| {
-            let has_answered = server.answered_at.is_some_and(|at| now < at + SILENT_AFTER);
             let is_silent = is_ticking && server.is_silent(now);
+            // An answer holds until the server's next turn, however many others are asked meanwhile.
+            let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
+            let has_answered = holds || server.has_answered_lately(now);
             Sighting {
                 vps: server.order.vps,
                 epoch: server.order.epoch,

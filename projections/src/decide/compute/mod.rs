@@ -53,7 +53,7 @@ pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use jobs::updates::{DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 pub use networks::encryption::{TunnelState, lack_in_words};
 pub use networks::following::{Dependence, Follows, MoveWarning, Unreachable};
-pub use networks::paths::PathTrouble;
+pub use networks::paths::{PathTrouble, ProbeVerdict};
 pub use servers::certificates::{check_acme, foreign_name_in_words, plain_dns_name};
 pub use servers::deletion::KEPT_FOR;
 pub use servers::outages::ServiceReport;

@@ -52,7 +52,10 @@ impl Hosting<'_> {
             FenceGap::Kernel => {
                 (format!("the kernel of {host} cannot end leases"), Some("palisade doctor".to_owned()))
             }
-            FenceGap::GatewaySilent => (format!("the gateway of {network} does not answer {host}"), show),
+            FenceGap::GatewaySilent(asker) => (
+                format!("the gateway of {network} does not answer the probes of {}", self.host_name(asker)),
+                show,
+            ),
             FenceGap::Unheard(standby) => {
                 (format!("{host} and {} do not hear each other on {network}", self.host_name(standby)), show)
             }

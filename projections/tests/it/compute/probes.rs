@@ -73,13 +73,13 @@ fn only_a_machine_that_answers_for_addresses_far_apart_is_a_proxy() {
     let cluster = on_a_switch();
     let lan = cluster.state().network("lan").unwrap();
     let controls = cluster.state().control_addresses(lan);
-    assert_eq!(controls, [1, 63, 127, 191].map(address));
+    assert_eq!(controls, [51, 102, 153, 204].map(address));
     let is_proxy = |last, answered: &[IpAddr], mac| {
         let of_controls = Vec::from_iter(answered.iter().map(|control| (*control, mac)));
         cluster.state().is_answer_of_proxy(lan, (address(last), STRANGER), &of_controls)
     };
     assert!(is_proxy(3, &controls, STRANGER));
     assert!(!is_proxy(3, &controls, mac(7)), "a machine beside a proxy still counts");
-    assert!(!is_proxy(3, &[address(1)], STRANGER), "a router may have a second address");
-    assert!(!is_proxy(63, &[address(1), address(63)], STRANGER));
+    assert!(!is_proxy(3, &[address(51)], STRANGER), "a machine may have a second address");
+    assert!(!is_proxy(102, &[address(51), address(102)], STRANGER));
 }

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use engine_protocol::{Claim, HookResult};
 use log_format::event::{
-    Actor, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem, ProblemCode, Text,
+    Actor, DEFAULT_SIP_PORT, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem, ProblemCode, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{
     Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
-    RemoteReport, Report, decide,
+    RemoteReport, Report, Vps, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::routing::claims;
@@ -193,6 +193,7 @@ impl Cluster {
             return;
         };
         own.power = power;
+        self.site.phones.frozen.remove(&host);
         if power == Power::On {
             (own.booted_at, own.is_confirmed) = (self.now, false);
             self.site.boot(host);
@@ -204,6 +205,7 @@ impl Cluster {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
+        self.site.phones.frozen.remove(&host);
         self.machines.entry(host).and_modify(|own| {
             (own.is_cut, own.is_hung, own.is_crashed, own.connected_since) = (is_cut, false, false, self.now);
         });
@@ -273,6 +275,7 @@ impl Cluster {
         self.site.phones.without_uplink =
             self.machines.iter().filter(|(_, own)| has_no_uplink(own)).map(|(host, _)| *host).collect();
         self.report_faults();
+        self.report_sip();
         self.run_hooks();
         self.keep_house();
         let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
@@ -324,6 +327,19 @@ impl Cluster {
             || self.announced().iter().any(|(host, claim)| claim.address == address && gets(host))
     }
 
+    fn report_sip(&mut self) {
+        let is_news = |vps: &&Vps| {
+            self.site.phones.speaks_sip
+                && self.follows(vps.place.host)
+                && self.state().sip_port(vps.id).is_none()
+        };
+        for (host, id) in
+            Vec::from_iter(self.state().servers().filter(is_news).map(|vps| (vps.place.host, vps.id)))
+        {
+            self.report_from(host, Report::SipAnswered(id, DEFAULT_SIP_PORT));
+        }
+    }
+
     fn report_faults(&mut self) {
         for host in Vec::from_iter(self.machines.keys().copied().filter(|host| self.follows(*host))) {
             let Some(broken) = self.machines.get(&host).map(|own| &own.faults) else { continue };
@@ -338,7 +354,9 @@ impl Cluster {
                 .filter_map(|fault| self.state().fault_news(host, fault.clone(), broken.contains(fault)));
             let uplinks = self.state().networks().filter_map(|network| {
                 let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
-                self.state().uplink_news(host, network, Some(lacks_carrier))
+                let verdict =
+                    self.site.shells.get(&host).and_then(|shell| shell.probe_verdict(&network.name));
+                self.state().uplink_news(host, network, Some(lacks_carrier), verdict)
             });
             for report in Vec::from_iter(uplinks.chain(news)) {
                 self.report_from(host, report);

@@ -2,20 +2,27 @@
 
 use std::time::Duration;
 
+use engine_protocol::fencing::MUTE_AFTER;
 use log_format::event::{BridgeState, NetworkFence};
+use log_format::ids::HostId;
 use projections::decide::{ComputeCommand, Report, RoutingCommand};
 
 use super::Excuse;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{Side, World};
-use crate::servers::phones::Flaw;
+use crate::servers::phones::{Flaw, Freeze};
 
 impl World {
     /// From now on the hosts run fence agents, and rule 9 is judged.
     pub(super) fn start_agents(&mut self, _: &mut Choice) -> Option<()> {
         self.source.site.phones.has_agents = !self.judge.plain.is_released_version;
         self.judge.plain.is_judged = true;
+        Some(())
+    }
+
+    pub(super) fn speak_sip(&mut self, _: &mut Choice) -> Option<()> {
+        self.source.site.phones.speaks_sip = true;
         Some(())
     }
 
@@ -50,10 +57,44 @@ impl World {
         let hosts = if choice.chance(300) { self.source.members() } else { vec![self.busy_host(choice)?] };
         for host in hosts {
             self.note_fault(&format!("Palisade crashes on h{host}, and does not start"));
-            self.source.set_cut(host, true);
-            self.source.site.kill_process(host);
-            self.source.site.outside.steps.retain(|(asker, _), _| *asker != host);
-            self.source.machines.get_mut(&host)?.is_crashed = true;
+            self.end_palisade(host);
+        }
+        Some(())
+    }
+
+    fn end_palisade(&mut self, host: HostId) {
+        self.source.set_cut(host, true);
+        self.source.site.kill_process(host);
+        self.source.site.outside.steps.retain(|(asker, _), _| *asker != host);
+        self.source.machines.entry(host).and_modify(|own| own.is_crashed = true);
+    }
+
+    /// The processes of a host hang, while its kernel answers ARP.
+    pub(super) fn freeze_host(&mut self, choice: &mut Choice) -> Option<()> {
+        let host = self.busy_host(choice).filter(|host| self.source.follows(*host))?;
+        let (freeze, what) = match choice.prng.below(3) {
+            0 => (Freeze::All, "all processes"),
+            1 => (Freeze::Servers, "all processes but the fence agent"),
+            _ => (Freeze::Agent, "Palisade's processes"),
+        };
+        let doomed = self.servers_that_standbys_know(host).filter(|_| freeze != Freeze::Agent);
+        let doomed = Vec::from_iter(doomed);
+        self.note_fault(&format!("{what} of h{host} hang"));
+        self.end_palisade(host);
+        self.source.site.phones.frozen.insert(host, freeze);
+        self.judge.plain.hung = doomed;
+        // The kernel takes that long to find a server mute, and the standby a moment more.
+        self.fault_at = self.now + MUTE_AFTER + Duration::from_secs(10);
+        Some(())
+    }
+
+    /// The switch drops the ARP of one host's fence agent, or that of all.
+    pub(super) fn drop_probes(&mut self, choice: &mut Choice) -> Option<()> {
+        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
+        let hosts = if choice.chance(400) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        for host in hosts {
+            self.note_fault(&format!("the switch drops the probes of h{host}"));
+            self.source.site.phones.flaws.insert(host, Flaw::ProbesDropped);
         }
         Some(())
     }

@@ -138,6 +138,7 @@ impl World {
             self.check_age_at_start(job, id);
             self.check_extent_at_start(job, id);
             self.check_cause_of_failover(job, id);
+            self.check_failover_from_frozen_agent(job, id);
         }
     }
 
@@ -187,6 +188,7 @@ impl World {
         self.check_alerts();
         self.check_forecast();
         self.check_boots();
+        self.check_hung_servers();
         self.check_forwards();
         self.check_names();
         self.check_drains();

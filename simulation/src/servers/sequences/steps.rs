@@ -77,6 +77,13 @@ const FENCING_KINDS: &[(&str, u64, Play)] = &[
     ("run_alone", 3, World::run_alone),
 ];
 
+/// The further kinds for the seeds that end in 340 to 599.
+const MISLEADING_KINDS: &[(&str, u64, Play)] = &[
+    ("speak_sip", 0, World::speak_sip),
+    ("drop_probes", 12, World::drop_probes),
+    ("freeze_host", 16, World::freeze_host),
+];
+
 /// The further kinds for the seeds that end in 100 to 299, 500 to 599, and 900 to 999.
 const RETURN_KINDS: &[(&str, u64, Play)] = &[
     ("reinstall", 10, World::reinstall),
@@ -160,6 +167,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
         SHARED_KINDS,
         FURTHER_KINDS,
         FENCING_KINDS,
+        MISLEADING_KINDS,
         RETURN_KINDS,
         SIZE_KINDS,
         UPDATE_KINDS,
@@ -174,9 +182,11 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
 pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
     let is_shared = 700 <= seed % 1_000;
+    let is_misled = (340..600).contains(&(seed % 1_000));
     let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
     let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
     let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
+    let all = all.chain(MISLEADING_KINDS.iter().filter(|_| is_misled));
     let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
     let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
     let all = all.chain(UPDATE_KINDS.iter().filter(|_| matches!(seed % 1_000, 40..80 | 560..600 | 960..)));
@@ -203,6 +213,9 @@ pub fn draw(seed: u64) -> Vec<Step> {
     }
     if (600..700).contains(&(seed % 1_000)) {
         steps.extend(["certify"; 3].map(&mut step));
+    }
+    if is_misled {
+        steps.insert(0, step("speak_sip"));
     }
     if has_agents(seed) {
         steps.insert(0, step("start_agents"));

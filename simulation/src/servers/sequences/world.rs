@@ -150,6 +150,7 @@ impl World {
 
     pub(super) fn note(&mut self, line: &str) {
         // A forecast is about a death after which nothing else happens.
+        self.judge.plain.hung.clear();
         if self.judge.forecast.take().is_some() {
             self.excuse(Check::ForecastWrong, Excuse::NoForecast);
         }

@@ -46,7 +46,7 @@ impl Classifier {
             IpAddr::V6(address) => *address,
         };
         let ([a, b], [c, d]) = (words(vps.get()), words(mapped.octets()));
-        let _has_one_already = self.seen.insert([a, b], [0, 0], BPF_NOEXIST);
+        let _has_one_already = self.seen.insert([a, b], [0; 4], BPF_NOEXIST);
         let entry = [a, b, epoch.get(), self.kernel_time(*confirmed_at), network_number(network), c, d];
         self.fences.insert(port, entry, flags).map_err(io::Error::other)
     }
@@ -66,7 +66,7 @@ impl Classifier {
 
     pub(crate) fn fenced_port(&self, port: u32) -> Option<FencedPort> {
         let [a, b, epoch, confirmed_at, network, c, d] = self.fences.get(&port, 0).ok()?;
-        let [seen_at, claimed_at] = self.seen.get(&[a, b], 0).ok()?;
+        let [seen_at, claimed_at, asked_since, asked_at] = self.seen.get(&[a, b], 0).ok()?;
         let [kept_at, kept_epoch] = self.kept.get(&[a, b], 0).unwrap_or_default();
         let time = |nanos: u64| match nanos {
             0 => Duration::ZERO,
@@ -78,6 +78,8 @@ impl Classifier {
             epoch: Epoch::new(epoch.max(kept_epoch)),
             renewed_at: time(confirmed_at.max(seen_at).max(kept_at)),
             claimed_at: time(claimed_at),
+            asked_since: time(asked_since),
+            asked_at: time(asked_at),
         };
         let address = Ipv6Addr::from(bytes([c, d])).to_canonical();
         Some(FencedPort { vps: VpsId::new(bytes([a, b])), network, address, gate })

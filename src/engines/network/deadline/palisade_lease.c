@@ -1,5 +1,6 @@
 /* Drops every frame of a port, in both directions, from the end of its server's lease on.
  * Frames from the gateway renew the lease of a fenced server, and a signed claim ends it.
+ * A server that serves nobody does not get a standby's marked question, which its kernel would answer.
  * Everything is declared here, so that clang is all that the build needs.
  */
 
@@ -22,10 +23,17 @@ static long (*const load_bytes)(struct frame *frame, u32 offset, void *to, u32 l
 /* CLOCK_BOOTTIME in nanoseconds; since Linux 5.8. */
 static u64 (*const since_boot)(void) = (void *)125;
 
-/* As GATEWAY_LEASE and FORGED_MARK of engine-protocol, and as fence_agent/frames.rs. */
-#define GATEWAY_LEASE 4000000000ULL
+/* As the constants of these names in engine-protocol, and as fence_agent/frames.rs. */
+#define SECOND 1000000000ULL
+#define GATEWAY_LEASE (4 * SECOND)
+#define MUTE_AFTER (20 * SECOND)
+#define REQUESTS_PAUSE (6 * SECOND)
 enum { FORGED_MARK = 0x00100000 };
 enum { NOTICE_TYPE = 0xb588, NOTICE_AT = 14, CLAIM = 3, REPLACED = 4, MAX_ENTRIES = 24 };
+/* Types and the mark are in the order of the wire. Places count from the start of the frame. */
+enum { IPV4_TYPE = 0x0008, IPV6_TYPE = 0xdd86, ARP_TYPE = 0x0608, TYPE_AT = 12, IP_AT = 14 };
+enum { TCP = 6, UDP = 17, IPV6_BYTES = 40, TCP_FLAGS_AT = 13, TCP_PUSH = 8 };
+enum { QUESTION_MARK = 0x44534c50, ARP_MARK_AT = 32, SOLICITATION_MARK_AT = 58 };
 /* Another processor may be renewing the lease while a claim arrives. */
 #define CLAIM_OUTLASTS 1000000ULL
 
@@ -44,7 +52,7 @@ struct kept { u64 renewed_at, epoch; };
 struct map SECTION("maps") gateways = { HASH, sizeof(u64), sizeof(struct gateway), 1, NO_PREALLOC };
 struct map SECTION("maps") kept = { HASH, sizeof(struct server), sizeof(struct kept), 1, NO_PREALLOC };
 /* This program. */
-struct seen { u64 renewed_at, claimed_at; };
+struct seen { u64 renewed_at, claimed_at, asked_since, asked_at; };
 struct map SECTION("maps") seen = { HASH, sizeof(struct server), sizeof(struct seen), 1, NO_PREALLOC };
 
 INLINE u64 later(u64 one, u64 other) { return one < other ? other : one; }
@@ -96,6 +104,58 @@ INLINE int is_claimed(struct frame *frame, const struct fence *fence, u64 epoch,
 	return 0;
 }
 
+/* Whether a program has sent this frame to one machine. A kernel sends ARP, ICMP and bare ACKs by itself. */
+INLINE int carries_data(struct frame *frame)
+{
+	struct { u8 to[6], from[6]; u16 type; u8 ip[10]; } start;
+	u32 payload_at;
+	u8 protocol, flags;
+
+	if (load_bytes(frame, 0, &start, sizeof(start)) || start.to[0] & 1)
+		return 0;
+	if (start.type == IPV4_TYPE) {
+		protocol = start.ip[9];
+		payload_at = IP_AT + (start.ip[0] & 0xf) * 4;
+	} else if (start.type == IPV6_TYPE) {
+		protocol = start.ip[6];
+		payload_at = IP_AT + IPV6_BYTES;
+	} else {
+		return 0;
+	}
+	if (protocol == TCP)
+		return !load_bytes(frame, payload_at + TCP_FLAGS_AT, &flags, 1) && flags & TCP_PUSH;
+	return protocol == UDP;
+}
+
+/* It reads about one packet a second, however many calls there are. */
+INLINE void note_request(struct frame *frame, struct seen *own, u64 now)
+{
+	if (now < own->asked_at + SECOND || !carries_data(frame))
+		return;
+	if (!own->asked_since || own->asked_at + REQUESTS_PAUSE <= now)
+		own->asked_since = now;
+	own->asked_at = now;
+}
+
+INLINE int is_mute(const struct seen *own, u64 now)
+{
+	u64 since = own->asked_since;
+
+	return since && since + MUTE_AFTER <= own->asked_at && now < own->asked_at + REQUESTS_PAUSE;
+}
+
+INLINE int is_marked_question(struct frame *frame)
+{
+	u32 mark;
+	u16 type;
+
+	if (load_bytes(frame, TYPE_AT, &type, sizeof(type)) || (type != ARP_TYPE && type != IPV6_TYPE))
+		return 0;
+	if (load_bytes(frame, type == ARP_TYPE ? ARP_MARK_AT : SOLICITATION_MARK_AT, &mark, sizeof(mark)))
+		return 0;
+	return mark == QUESTION_MARK;
+}
+
 INLINE int through_fence(struct frame *frame, const struct fence *fence)
 {
 	struct seen *own = look_up(&seen, &fence->server);
@@ -111,6 +171,8 @@ INLINE int through_fence(struct frame *frame, const struct fence *fence)
 		renewed_at = later(renewed_at, agent->renewed_at), epoch = later(epoch, agent->epoch);
 	renewed_at = later(renewed_at, own->renewed_at);
 	is_open = own->claimed_at < renewed_at && now < renewed_at + GATEWAY_LEASE;
+	if (frame->came_from == frame->port && own->asked_since && carries_data(frame))
+		own->asked_since = 0;
 	/* What a guest of this host sends neither renews a lease nor ends it. */
 	if (frame->came_from == frame->port || frame->mark & FORGED_MARK)
 		return is_open ? NEXT_FILTER : DROP;
@@ -124,7 +186,10 @@ INLINE int through_fence(struct frame *frame, const struct fence *fence)
 		if (is_open && header.source == gateway->mac)
 			own->renewed_at = now;
 	}
-	return is_open ? NEXT_FILTER : DROP;
+	if (!is_open)
+		return DROP;
+	note_request(frame, own, now);
+	return is_mute(own, now) && is_marked_question(frame) ? DROP : NEXT_FILTER;
 }
 
 SECTION("classifier") int palisade_lease(struct frame *frame)

@@ -344,9 +344,18 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
         duty: Duty::Claim,
     });
     let (gateway, guest) = ("10.9.0.254".parse().unwrap(), "10.9.0.1/24".parse().unwrap());
-    let network = ProbedNetwork { name, bridge: "br9".to_owned(), vlan: None, gateway, guest, peers: vec![] };
+    let network = ProbedNetwork {
+        name,
+        bridge: "br9".to_owned(),
+        vlan: None,
+        gateway,
+        guest,
+        peers: vec![],
+        is_unshared: false,
+        is_unused: false,
+    };
     let (key, watched) = (FenceKey([7; 16]), Vec::from_iter(claim));
-    let orders = Orders { host: HostId::new(1), key, networks: vec![network], watched };
+    let orders = Orders { host: HostId::new(1), key, networks: vec![network], watched, sip_targets: vec![] };
     let EngineResponse::Findings(findings) = host.ok(EngineRequest::Watch(orders)) else {
         panic!("another answer")
     };

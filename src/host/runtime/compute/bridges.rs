@@ -10,6 +10,7 @@ use log_format::event::{BridgeState, VpsNetwork};
 use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
+use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The shortest time between two checks of the bridges.
@@ -65,7 +66,9 @@ impl EngineHost {
                 Some(Uplink::NoPort) | None => None,
             };
             had_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
-            let report = self.host.views().compute.uplink_news(self.local_host_id(), &network, lacks_carrier);
+            let verdict = lock(&self.probe_verdicts).get(&network.name).copied();
+            let report =
+                self.host.views().compute.uplink_news(self.local_host_id(), &network, lacks_carrier, verdict);
             if let Some(report) = report {
                 self.report(report).await?;
             }

@@ -24,7 +24,9 @@ use log_format::event::{
     Virtualization,
 };
 use log_format::ids::{HostId, JobId, VpsId};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Rejection, Report};
+use projections::decide::{
+    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report,
+};
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers;
 use serde::de::DeserializeOwned;
@@ -43,6 +45,8 @@ const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
 pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// How long an API request waits for live data from a host, such as progress or disk usage.
 const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a host may take to probe addresses, which waits for its budget for ARP.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(25);
 /// The timeout for a quick request to the engine service, such as a query or a lease renewal.
 pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long another host may take to say what its raw stream is for.
@@ -100,6 +104,8 @@ pub(crate) struct EngineHost {
     surveying: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
     pub(super) reporting_bridges: tokio::sync::Mutex<BTreeSet<String>>,
+    /// What the fence agent last made of each network's gateway.
+    pub(super) probe_verdicts: Mutex<BTreeMap<String, ProbeVerdict>>,
     /// The reconciler, with its effects that have yet to be carried out.
     pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
     /// Changes whenever the reconciler has been told a result.
@@ -120,6 +126,7 @@ impl EngineHost {
             lease_seconds: config.lease_seconds,
             long_lease_seconds: config.long_lease_seconds,
             started: since_boot(),
+            probe_verdicts: Mutex::default(),
             sensors: OnceLock::new(),
             own_ports: (config.cluster.listen.port(), config.console.listen.port()),
             hep_port: config.hep.as_ref().map(|hep| hep.listen.port()),
@@ -457,7 +464,8 @@ impl Engines for EngineHost {
         network: String,
         addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
-        self.fetch_live_data(host, PeerEngineRequest::Strangers(network, addresses)).boxed()
+        let asking = self.request_from_host(host, PeerEngineRequest::Strangers(network, addresses));
+        async move { timeout(PROBE_TIMEOUT, asking).await.ok()?.ok() }.boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {

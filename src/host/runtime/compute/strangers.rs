@@ -7,10 +7,6 @@ use log_format::event::{Mac, Problem, ProblemCode, VpsNetwork};
 
 use super::host::EngineHost;
 
-/// A proxy may delay each answer by chance, on Linux by up to 0.8 s. One probe of the controls
-/// could then miss their answers, although the answer in question came in time.
-const CONTROL_PROBES: usize = 8;
-
 impl EngineHost {
     /// The answers for these addresses, except those of servers and of a proxy.
     pub(super) async fn strangers_in(
@@ -24,16 +20,13 @@ impl EngineHost {
         addresses.retain(|address| network.range.contains(address));
         let mut answers = self.probe(&network, addresses).await?;
         answers.retain(|(_, mac)| !self.host.views().compute.is_mac_of_a_server(*mac));
-        let controls = self.host.views().compute.control_addresses(&network);
-        let mut of_controls = Vec::new();
-        for _ in 0..CONTROL_PROBES {
-            if answers.is_empty() {
-                break;
-            }
-            of_controls.extend(self.probe(&network, controls.clone()).await?);
-            answers.retain(|answer| {
-                !self.host.views().compute.is_answer_of_proxy(&network, *answer, &of_controls)
-            });
+        if !answers.is_empty() {
+            // A proxy may delay each answer, on Linux by up to 0.8 s. The budget for ARP makes a
+            // probe of the four controls last longer than that.
+            let controls = self.host.views().compute.control_addresses(&network);
+            let of_controls = self.probe(&network, controls).await?;
+            let compute = &self.host.views().compute;
+            answers.retain(|answer| !compute.is_answer_of_proxy(&network, *answer, &of_controls));
         }
         Ok(answers)
     }

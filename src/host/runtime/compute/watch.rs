@@ -15,6 +15,7 @@ use projections::plan::watch::{SUSPECT_AFTER, Watch};
 use tokio::time::timeout;
 
 use super::host::EngineHost;
+use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// What the cluster's key is sealed for.
@@ -91,6 +92,7 @@ impl WatchTask {
             let (compute, none) = (&self.engines.host.views().compute, Default::default());
             self.watch.reports(compute, &orders, found.as_ref().unwrap_or(&none), since_boot())
         };
+        lock(&self.engines.probe_verdicts).clone_from(self.watch.verdicts());
         if self.engines.host.leader().is_some() {
             let reporting = join_all(reports.into_iter().map(|report| self.engines.report(report)));
             drop(timeout(REPORT_TIMEOUT, reporting).await);

@@ -14,9 +14,9 @@ use super::reports::HealthReports;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const INTERVAL: Duration = Duration::from_secs(30);
+const INTERVAL: Duration = Duration::from_secs(10);
 /// The addresses take turns, so that a host sends about one frame a second at most.
-const ADDRESSES_PER_ROUND: usize = 16;
+const ADDRESSES_PER_ROUND: usize = 4;
 
 pub(crate) struct ConflictTask {
     shared: Arc<HealthReports>,
@@ -88,8 +88,8 @@ mod tests {
             let watched = (1..=count).map(|last| (address(last), "lan".to_owned())).collect();
             Vec::from_iter(next_turn(watched, last_asked.map(address)).into_iter().map(|(asked, _)| asked))
         };
-        assert_eq!(turn(20, None), Vec::from_iter((1..=16).map(address)));
-        assert_eq!(turn(20, Some(16)), Vec::from_iter((17..=20).chain(1..=12).map(address)));
+        assert_eq!(turn(20, None), Vec::from_iter((1..=4).map(address)));
+        assert_eq!(turn(20, Some(18)), Vec::from_iter((19..=20).chain(1..=2).map(address)));
         assert_eq!(turn(2, Some(2)), [1, 2].map(address));
         assert!(turn(0, Some(2)).is_empty());
     }

@@ -27,8 +27,8 @@ pub enum FenceGap {
     NoSingleGateway,
     /// Its host has no leases, or a kernel that cannot end them.
     Kernel,
-    /// The gateway does not answer its host.
-    GatewaySilent,
+    /// The gateway does not answer the probes of this host: its own, or a standby.
+    GatewaySilent(HostId),
     /// Its host and this standby do not hear each other's broadcasts.
     Unheard(HostId),
     /// The hosts have not tested the way yet.
@@ -42,7 +42,7 @@ impl FenceGap {
             Self::Chosen => "chosen",
             Self::NoSingleGateway => "no_single_gateway",
             Self::Kernel => "kernel",
-            Self::GatewaySilent => "gateway_silent",
+            Self::GatewaySilent(_) => "gateway_silent",
             Self::Unheard(_) => "unheard",
             Self::Untested => "untested",
         }
@@ -118,11 +118,15 @@ impl Compute {
         }
         let Some(path) = self.path_of(host, name) else { return Some(FenceGap::Untested) };
         if path.gateway.is_none() {
-            return Some(FenceGap::GatewaySilent);
+            return Some(FenceGap::GatewaySilent(host));
         }
         // A standby that phones do not reach takes nothing over, so it need not be heard.
         let standbys = self.standbys(vps).filter(|own| self.path_trouble(*own, network).is_none());
         let gap = |own| match [self.hears(host, own, name), self.hears(own, host, name)] {
+            // Without the gateway's answers it could not claim the server.
+            _ if self.is_probe_unanswered(own, name) && self.down_since(own).is_none() => {
+                Some(FenceGap::GatewaySilent(own))
+            }
             // The silence of a host that is down says nothing about the network.
             [Some(false), _] | [_, Some(false)] if self.down_since(own).is_none() => {
                 Some(FenceGap::Unheard(own))
@@ -199,7 +203,10 @@ impl Compute {
     /// Whether a standby could find a server silent, and claim it. That needs the gateway.
     pub(super) fn could_ask(&self, vps: &Vps, standby: HostId) -> bool {
         let fence = self.fence_of(vps.id).filter(|_| self.needs_claims(vps));
-        fence.is_none_or(|own| self.fault_since(standby, &HostFault::Uplink(own.network.clone())).is_none())
+        fence.is_none_or(|own| {
+            self.fault_since(standby, &HostFault::Uplink(own.network.clone())).is_none()
+                && !self.is_probe_unanswered(standby, &own.network)
+        })
     }
 
     /// Whether a server's host is known not to hear the claims of a standby.

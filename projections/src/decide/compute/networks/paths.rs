@@ -1,6 +1,8 @@
 //! What follows from the probes that hosts send along a guest's path.
 
-use log_format::event::{BridgeFilter, Event, Feature, GuestPath, HostFault, PathProbed, VpsNetwork};
+use log_format::event::{
+    BridgeFilter, BridgeState, Event, Feature, GuestPath, HostFault, PathProbed, VpsNetwork,
+};
 use log_format::ids::HostId;
 
 use super::following::Follows;
@@ -8,10 +10,22 @@ use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
+/// What a host's fence agent makes of the gateway of a network. The log has only its effect, the
+/// fault of the uplink.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProbeVerdict {
+    /// The gateway answers.
+    Answered,
+    /// It does not, but traffic or the other hosts show that the uplink works. Or it is not asked.
+    Outvoted,
+    /// It does not, and nothing shows that.
+    Lost,
+}
+
 /// Why phones would not reach a guest on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PathTrouble {
-    /// The gateway does not answer there, as when the VLAN is missing at the switch.
+    /// Neither the gateway's answers nor its traffic arrive there, as when the VLAN is missing at the switch.
     GatewaySilent,
     /// The bridge leads to another router, and to none of the hosts that are in the network.
     OtherSubnet,
@@ -45,6 +59,29 @@ impl Compute {
             && self.follows(network) == Follows::Switch
     }
 
+    /// Whether another host could take a server over from this one on a network.
+    pub fn is_shared_by_others(&self, host: HostId, network: &VpsNetwork) -> bool {
+        let may_have_bridge =
+            |other| self.bridge_state(network, other).is_none_or(|state| state == BridgeState::Other);
+        self.engine_hosts().any(|other| other != host && !self.is_removed(other) && may_have_bridge(other))
+    }
+
+    /// Whether a verdict means that a host has lost a network. A gateway that has never answered any
+    /// host may only ignore probes.
+    pub fn is_loss(&self, network: &VpsNetwork, verdict: ProbeVerdict) -> bool {
+        verdict == ProbeVerdict::Lost && self.has_gateway_answered(network)
+    }
+
+    fn has_gateway_answered(&self, network: &VpsNetwork) -> bool {
+        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
+        self.is_probed(network) && known.is_some_and(|known| known.has_answered)
+    }
+
+    /// Whether a host's last probe of the network with this name has got no answer from the gateway.
+    pub fn is_probe_unanswered(&self, host: HostId, network: &str) -> bool {
+        self.path_of(host, network).is_some_and(|path| path.gateway.is_none())
+    }
+
     /// What a host last found on the path to the network with this name.
     pub fn path_of(&self, host: HostId, network: &str) -> Option<&GuestPath> {
         self.fencing.networks.get(&network.to_ascii_lowercase())?.paths.get(&host)
@@ -76,7 +113,10 @@ impl Compute {
         };
         match (path.filter, path.gateway) {
             (Some(filter), _) => Some(PathTrouble::Filtered(filter)),
-            (None, None) => known.has_answered.then_some(PathTrouble::GatewaySilent),
+            (None, None) => {
+                let fault = self.fault_since(host, &HostFault::Uplink(network.name.clone()));
+                (known.has_answered && fault.is_some()).then_some(PathTrouble::GatewaySilent)
+            }
             (None, Some(_)) => (known.paths.iter().any(is_elsewhere) && !is_inside(host, path))
                 .then_some(PathTrouble::OtherSubnet),
         }
@@ -89,11 +129,21 @@ impl Compute {
         host: HostId,
         network: &VpsNetwork,
         lacks_carrier: Option<bool>,
+        verdict: Option<ProbeVerdict>,
     ) -> Option<Report> {
-        let is_reached = self.path_of(host, &network.name).is_some_and(|path| path.gateway.is_some());
-        let is_lost = match self.path_trouble(host, network) {
-            Some(_) => true,
-            None => lacks_carrier.or(is_reached.then_some(false))?,
+        let is_blocked =
+            self.path_trouble(host, network).is_some_and(|own| own != PathTrouble::GatewaySilent);
+        let is_silent = verdict.is_some_and(|verdict| self.is_loss(network, verdict));
+        let is_lost = if is_blocked || is_silent || lacks_carrier == Some(true) {
+            true
+        } else if verdict == Some(ProbeVerdict::Outvoted) {
+            false
+        } else if self.has_gateway_answered(network) && self.is_probe_unanswered(host, &network.name) {
+            // The agent has no verdict yet, or the log has yet to learn that the gateway is back.
+            return None;
+        } else {
+            let is_reached = self.path_of(host, &network.name).is_some_and(|path| path.gateway.is_some());
+            lacks_carrier.or(is_reached.then_some(false))?
         };
         self.fault_news(host, HostFault::Uplink(network.name.clone()), is_lost)
     }

@@ -37,22 +37,23 @@ impl Compute {
         self.holder_of(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
     }
 
-    /// The addresses that unmask a machine which answers for all, as with proxy ARP: the gateway,
-    /// and three that lie far apart.
+    /// The addresses that unmask a machine which answers for all, as with proxy ARP: four that lie
+    /// far apart. The gateway is none of them, since it could take the probe for a conflict.
     pub fn control_addresses(&self, network: &VpsNetwork) -> Vec<IpAddr> {
         let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
         let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
         let is_wide = |(first, last): &(u128, u128)| MIN_CONTROL_SPAN <= last.saturating_sub(*first);
         let (first, last) = given.filter(is_wide).unwrap_or(whole);
         let length = last - first;
-        let at_quarter = |quarter: u128| {
-            let number = first + length / 4 * quarter + length % 4 * quarter / 4;
+        let at_fifth = |fifth: u128| {
+            let number = first + length / 5 * fifth + length % 5 * fifth / 5;
             match network.range.network() {
                 IpAddr::V4(_) => u32::try_from(number).ok().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits))),
                 IpAddr::V6(_) => Some(IpAddr::V6(Ipv6Addr::from_bits(number))),
             }
         };
-        let controls = BTreeSet::from_iter((1..=3).filter_map(at_quarter).chain([network.gateway]));
+        let controls =
+            BTreeSet::from_iter((1..=4).filter_map(at_fifth).filter(|own| *own != network.gateway));
         Vec::from_iter(controls)
     }
 

@@ -2,6 +2,7 @@
 //! not.
 
 use projections::alerts::{Fate, off_network};
+use projections::decide::ProbeVerdict;
 use projections::readiness::{GapKind, Readiness, left_to_majority};
 
 use super::*;
@@ -121,6 +122,27 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
         scene.cluster.expect_gap(GapKind::StandbyUnreached, "network list");
         let reason = Readiness::of(scene.shown(), &scene.view, |_| true).gaps[0].reason(scene.shown());
         assert!(reason.contains("at host2, ") && reason.contains(cause), "{reason}");
+    }
+}
+
+#[test]
+fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
+    for host in [ONE, TWO] {
+        let mut scene = armed();
+        probe(&mut scene.cluster, host, GuestPath::default());
+        let state = scene.cluster.state();
+        let lan = state.network("lan").unwrap();
+        let is_lost =
+            |lacks_carrier, verdict| state.uplink_news(host, lan, Some(lacks_carrier), verdict).is_some();
+        assert!(!is_lost(false, Some(ProbeVerdict::Outvoted)) && !is_lost(false, None));
+        assert!(is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted)));
+        assert_eq!(state.path_trouble(host, lan), None);
+
+        scene.cluster.due();
+        let reasons = Vec::from_iter(left_to_majority(scene.shown(), |_| true).into_keys());
+        assert_eq!(reasons[0].name, "gateway_silent");
+        assert!(reasons[0].detail.ends_with(&format!("host{host}")), "{reasons:?}");
+        assert_eq!(scene.listed(AlertKind::UplinkDown), None);
     }
 }
 

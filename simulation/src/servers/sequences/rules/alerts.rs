@@ -63,7 +63,14 @@ impl World {
                 .chain(outside)
                 .all(|own| self.source.is_routed(own))
             && (vps.profile.nics.is_empty()
-                || self.source.site.phones.flaws.get(&vps.place.host).is_none_or(|flaw| *flaw == Flaw::Split))
+                || self
+                    .source
+                    .site
+                    .phones
+                    .flaws
+                    .get(&vps.place.host)
+                    .is_none_or(|flaw| matches!(flaw, Flaw::Split | Flaw::ProbesDropped)))
+            && !self.source.site.phones.has_hung_servers(vps.place.host)
             && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
     }
 

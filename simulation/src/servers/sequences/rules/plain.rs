@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use log_format::event::HostFault;
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Job, Vps};
 
 use super::{Guest, Wish};
 use crate::servers::engine::HOST_WAIT;
-use crate::servers::phones::Flaw;
+use crate::servers::phones::{Flaw, Freeze};
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Excuse};
@@ -18,6 +19,8 @@ use crate::servers::sequences::{Check, Excuse};
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
 /// How long hosts need a majority to test the way of their claims, and to arm a server.
 const ARMS_WITHIN: Duration = Duration::from_secs(15);
+/// How long a host's agent and the log take to learn that its uplink is back.
+const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(8);
 
 /// What the judge knows of the hosts' paths to the phones.
 #[derive(Default)]
@@ -36,6 +39,10 @@ pub(in crate::servers::sequences) struct Paths {
     /// When the switch was last split, and when each host's bridge was last whole.
     split_at: Option<Duration>,
     unfiltered_at: BTreeMap<HostId, Duration>,
+    /// Since when each host is well, follows the leader, and has a server that phones reach.
+    serving_since: BTreeMap<HostId, Duration>,
+    /// The servers that have just hung, and that their standbys must find silent.
+    pub(in crate::servers::sequences) hung: Vec<VpsId>,
 }
 
 impl World {
@@ -57,9 +64,16 @@ impl World {
                 && own.faults.is_empty()
                 && phones.reaches_router(*host, now)
                 && !is_filtered
+                && !phones.frozen.contains_key(host)
             {
                 true => drop(paths.well_since.entry(*host).or_insert(now)),
                 false => drop(paths.well_since.remove(host)),
+            }
+            let has_server = cluster.site.engines.get(host).is_some_and(|own| own.has_server_on_network(now));
+            if has_server && cluster.follows(*host) && paths.well_since.contains_key(host) {
+                paths.serving_since.entry(*host).or_insert(now);
+            } else {
+                paths.serving_since.remove(host);
             }
             // Only a host that follows the leader can tell it of its filter.
             paths.unfiltered_at.extend((!is_filtered || !cluster.follows(*host)).then_some((*host, now)));
@@ -72,8 +86,8 @@ impl World {
             && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows that.
-        let is_tested =
-            phones.router_back_at <= now && phones.flaws.values().all(|flaw| *flaw != Flaw::Split);
+        let is_tested = phones.router_back_at <= now
+            && phones.flaws.values().all(|flaw| !matches!(flaw, Flaw::Split | Flaw::ProbesDropped));
         let stay = |(_, host, id): &Guest| {
             let (since, was_due) = paths.stays.get(&(*host, *id)).copied().unwrap_or((now, false));
             let vps = cluster.state().vps(*id).filter(|vps| !vps.profile.nics.is_empty());
@@ -85,7 +99,9 @@ impl World {
                 && 3 <= members.len()
                 && paths.well_since.contains_key(host);
             let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
-            ((*host, *id), (since, is_due || (was_due && (holds || !cluster.follows(*host)) && is_copied)))
+            // Without the gateway's answers no agent opens a lease that has ended.
+            let may_stay_due = is_copied && !phones.has(*host, Flaw::ProbesDropped);
+            ((*host, *id), (since, is_due || (was_due && (holds || !cluster.follows(*host)) && may_stay_due)))
         };
         paths.stays = self.judge.guests.keys().filter(|guest| guest.0 == Side::Source).map(stay).collect();
     }
@@ -103,6 +119,7 @@ impl World {
             return;
         }
         self.follow_paths();
+        self.check_uplinks();
         let is_off = |(host, id): &&(HostId, VpsId)| {
             let is_own = self.source.state().vps(*id).is_some_and(|vps| vps.place.host == *host && vps.is_on);
             let engine = self.source.site.engines.get(host);
@@ -124,6 +141,62 @@ impl World {
                 self.name((Side::Source, id))
             );
             self.find_unless(Check::WorseThanPlain, &excuses, detail);
+        }
+    }
+
+    fn check_uplinks(&mut self) {
+        let is_wronged = |(host, since): &(&HostId, &Duration)| {
+            let mut faults = self.source.state().faults_of(**host);
+            **since + UPLINK_KNOWN_WITHIN <= self.now
+                && faults.any(|(fault, _)| matches!(fault, HostFault::Uplink(_)))
+        };
+        if let Some((host, _)) = self.judge.plain.serving_since.iter().find(is_wronged) {
+            self.find(
+                Check::FalseOutage,
+                format!("h{host} is said to have lost its uplink, and serves phones"),
+            );
+        }
+    }
+
+    /// The telephone systems of a host whose standbys have had the time to ask them by SIP.
+    pub(in crate::servers::sequences) fn servers_that_standbys_know(
+        &self,
+        host: HostId,
+    ) -> impl Iterator<Item = VpsId> {
+        let state = self.source.state();
+        let is_settled = self.fault_at + AFTERMATH <= self.now && self.entry_at + ARMS_WITHIN <= self.now;
+        let is_known = move |vps: &&Vps| {
+            is_settled
+                && self.judge.plain.calm_since.is_some()
+                && state.is_telephone_system(vps)
+                && self.must_be_fenced(host, vps.id)
+        };
+        state.servers_at(host).filter(is_known).map(|vps| vps.id)
+    }
+
+    pub(super) fn check_hung_servers(&mut self) {
+        for id in std::mem::take(&mut self.judge.plain.hung) {
+            if self.source.state().is_answering(id) {
+                let name = self.name((Side::Source, id));
+                self.find(Check::HungServerKept, format!("{name} hangs, and counts as answering"));
+            }
+        }
+    }
+
+    /// A server that serves its phones stays, even if no agent and no answer to its standby says so.
+    pub(super) fn check_failover_from_frozen_agent(&mut self, job: &Job, id: VpsId) {
+        let (site, from) = (&self.source.site, job.at.host);
+        let serves = site.phones.frozen.get(&from) == Some(&Freeze::Agent)
+            && site.phones.reaches_router(from, self.now)
+            && site
+                .engines
+                .get(&from)
+                .is_some_and(|own| own.gates.contains_key(&id) && own.is_plugged_in(id, self.now));
+        if serves && job.is_failover() && self.source.state().is_armed(id) {
+            let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
+            let detail =
+                format!("{} fails over from h{from}, where it serves", self.name((Side::Source, id)));
+            self.find_unless(Check::NeedlessFailover, &[(was_split, Excuse::SplitSwitch)], detail);
         }
     }
 

@@ -1,0 +1,158 @@
+//! The standby's questions by SIP, which tell a hung server from one that drops strangers.
+//!
+//! They are rare, since a PBX may ban an address that asks often, and a sensor may take it for a
+//! scanner.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::ids::VpsId;
+
+use super::Act;
+use crate::fencing::SipTarget;
+
+/// How often a question is repeated, and for how long while the server is not in doubt.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
+const ROUND_LASTS: Duration = Duration::from_secs(5);
+/// The time between the beginnings of two rounds, for all servers together.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause between two rounds for a server that answers.
+const QUIET_PAUSE: Duration = Duration::from_secs(300);
+/// The first pauses for a server that is new, does not answer, or is in doubt. The second round
+/// follows at once, since sensors know monitoring by its coming back.
+const FIRST_PAUSES: [Duration; 4] =
+    [Duration::ZERO, Duration::from_secs(10), Duration::from_secs(30), Duration::from_secs(90)];
+
+/// What a standby knows of a server apart from SIP.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// Its host is heard.
+    Well,
+    /// Only its kernel answers.
+    InDoubt,
+    /// Its agent answers for it, or nothing does. A question would add nothing.
+    Undisturbed,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Round {
+    began: Duration,
+    asked_at: Duration,
+}
+
+#[derive(Debug, Clone)]
+struct Check {
+    target: SipTarget,
+    standing: Standing,
+    /// Whether it has answered, and has missed no round since while its host was well.
+    has_answered: bool,
+    /// The round that waits for its answer.
+    round: Option<Round>,
+    /// When the last round ended, and its number in [`FIRST_PAUSES`].
+    ended: Option<(Duration, usize)>,
+}
+
+impl Check {
+    fn is_pursued(&self) -> bool {
+        self.standing == Standing::InDoubt && self.has_answered
+    }
+
+    fn is_due(&self, now: Duration) -> bool {
+        if self.round.is_some() || !(self.standing == Standing::Well || self.is_pursued()) {
+            return false;
+        }
+        let Some((ended_at, number)) = self.ended else { return true };
+        let is_hurried = number == 0 || !self.has_answered || self.is_pursued();
+        let pause = FIRST_PAUSES.get(number).filter(|_| is_hurried).unwrap_or(&QUIET_PAUSE);
+        ended_at + *pause <= now
+    }
+
+    fn end_round(&mut self, now: Duration) {
+        let number = match self.ended {
+            None => 0,
+            Some(_) if self.has_answered && self.standing == Standing::Well => 1,
+            Some((_, number)) => number.saturating_add(1),
+        };
+        self.round = None;
+        self.ended = Some((now, number));
+    }
+}
+
+/// It has one entry for each order.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Checking {
+    checks: BTreeMap<VpsId, Check>,
+    next_round: Duration,
+}
+
+impl Checking {
+    pub(super) fn order(&mut self, targets: &[SipTarget]) {
+        let mut before = std::mem::take(&mut self.checks);
+        for target in targets {
+            let known = before.remove(&target.vps).filter(|known| known.target == *target);
+            let check = known.unwrap_or_else(|| Check {
+                target: target.clone(),
+                standing: Standing::Undisturbed,
+                has_answered: false,
+                round: None,
+                ended: None,
+            });
+            self.checks.insert(target.vps, check);
+        }
+    }
+
+    /// Repeats and ends the open rounds.
+    pub(super) fn tick(
+        &mut self,
+        standing_of: impl Fn(&SipTarget) -> Standing,
+        now: Duration,
+        acts: &mut Vec<Act>,
+    ) {
+        for check in self.checks.values_mut() {
+            check.standing = standing_of(&check.target);
+            let Some(round) = check.round else { continue };
+            let is_well = check.standing == Standing::Well;
+            if check.is_pursued() || (is_well && now < round.began + ROUND_LASTS) {
+                if round.asked_at + REPEAT_INTERVAL <= now {
+                    check.round = Some(Round { asked_at: now, ..round });
+                    acts.push(Act::AskSip(check.target.clone()));
+                }
+            } else {
+                check.has_answered &= !is_well;
+                check.end_round(now);
+            }
+        }
+    }
+
+    /// Begins a round that is due. The kernel may have to ask for the server's address first.
+    pub(super) fn ask(&mut self, now: Duration) -> Option<Act> {
+        if now < self.next_round {
+            return None;
+        }
+        let due = self.checks.values_mut().filter(|check| check.is_due(now));
+        let check = due.max_by_key(|check| (check.is_pursued(), check.ended.is_some()))?;
+        check.round = Some(Round { began: now, asked_at: now });
+        self.next_round = now + ROUND_INTERVAL;
+        Some(Act::AskSip(check.target.clone()))
+    }
+
+    pub(super) fn answered(&mut self, vps: VpsId, now: Duration) -> Option<&SipTarget> {
+        let check = self.checks.get_mut(&vps)?;
+        check.has_answered = true;
+        if check.round.is_some() {
+            check.end_round(now);
+        }
+        Some(&check.target)
+    }
+
+    /// Whether a server has answered this host before, and no longer does.
+    pub(super) fn has_fallen_silent(&self, vps: VpsId, now: Duration) -> bool {
+        #[cfg(bug = "kernel_speaks_for_server")]
+        if log_format::planted::is_on("kernel_speaks_for_server") {
+            return false;
+        }
+        self.checks.get(&vps).is_some_and(|check| {
+            check.is_pursued() && check.round.is_some_and(|round| round.began + ROUND_LASTS <= now)
+        })
+    }
+}

@@ -1,0 +1,282 @@
+//! One network: whether its gateway answers, and what else shows that the host is connected.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::event::{BridgeFilter, GuestPath, Mac};
+use log_format::ids::HostId;
+
+use super::{Act, Frame, Notice};
+use crate::fencing::ProbedNetwork;
+
+/// How often the gateway is asked, and the other hosts get a beacon.
+pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// For so long an answer of the gateway is fresh.
+const FRESH_FOR: Duration = Duration::from_millis(1_500);
+/// How long the gateway may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_millis(500);
+/// After so long without an answer, the host looks for other signs of its uplink.
+const DOUBT_AFTER: Duration = Duration::from_secs(2);
+/// After so long without an answer, the gateway is silent, or the bridge drops IP packets.
+const LOST_AFTER: Duration = Duration::from_secs(10);
+/// It also takes so many probes without an answer.
+const LOST_AFTER_PROBES: u32 = 3;
+/// How long a host that reaches the other hosts may get nothing from its gateway. Phones register
+/// every two minutes.
+const TRAFFIC_PAUSE: Duration = Duration::from_secs(150);
+/// How long a new port may pass nothing: spanning tree takes 30 s by default.
+const PORT_SETTLES: Duration = Duration::from_secs(35);
+/// After so long without a beacon, a host is not heard. The log knows of a dead host before that.
+const UNHEARD_AFTER: Duration = Duration::from_secs(20);
+/// An agent that has not worked for so long was frozen, and has observed nothing meanwhile.
+const FROZEN_AFTER: Duration = Duration::from_secs(2);
+
+/// What is known of the gateway of a network.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Gateway {
+    pub(super) asked_at: Option<Duration>,
+    /// When it last answered, and with which MAC address.
+    answer: Option<(Duration, Mac)>,
+    /// When the first question since that answer was asked, and how many there are.
+    open_questions: Option<(Duration, u32)>,
+    /// Since when it has answered every question.
+    pub(super) steady_since: Option<Duration>,
+}
+
+impl Gateway {
+    pub(super) fn is_fresh(&self, now: Duration) -> bool {
+        self.answer.is_some_and(|(at, _)| now < at + FRESH_FOR)
+    }
+
+    /// With many networks the budget delays the questions, which says nothing against a gateway.
+    pub(super) fn is_reached(&self, now: Duration) -> bool {
+        let is_overdue = self.open_questions.is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
+        self.is_fresh(now) || (self.answer.is_some() && !is_overdue)
+    }
+
+    pub(super) fn has_mac(&self, mac: Mac) -> bool {
+        self.answer.is_some_and(|(_, own)| own == mac)
+    }
+
+    /// Whether it has missed a question, and too few to be called silent.
+    pub(super) fn is_undecided(&self) -> bool {
+        self.open_questions.is_some_and(|(_, count)| count < LOST_AFTER_PROBES)
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Peer {
+    expected_since: Duration,
+    heard_at: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Signs {
+    /// When a packet from the gateway last arrived for an address of the network.
+    traffic_at: Option<Duration>,
+    /// When another host last sent a beacon.
+    beacon_at: Option<Duration>,
+    /// When another host last answered this one's doubt, and when one did that reaches the gateway.
+    reply_at: Option<Duration>,
+    reached_by_peer_at: Option<Duration>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Probe {
+    pub(super) network: ProbedNetwork,
+    pub(super) gateway: Gateway,
+    began: Duration,
+    /// Since when the agent has worked without a pause, and when it last did.
+    awake_since: Duration,
+    last_tick: Duration,
+    next_beacon: Duration,
+    /// When an IP packet last came back, and how many were sent since.
+    looped_at: Option<Duration>,
+    unlooped: u32,
+    /// Since when the port is known to pass frames.
+    passes_since: Option<Duration>,
+    peers: BTreeMap<HostId, Peer>,
+    /// The hosts whose doubts have come since the last beacon. Only hosts can sign one.
+    doubters: BTreeSet<HostId>,
+    signs: Signs,
+}
+
+fn is_recent(at: Option<Duration>, now: Duration) -> bool {
+    at.is_some_and(|at| now < at + LOST_AFTER)
+}
+
+impl Probe {
+    pub(super) fn new(network: &ProbedNetwork, now: Duration) -> Self {
+        Self {
+            network: network.clone(),
+            gateway: Gateway::default(),
+            began: now,
+            awake_since: now,
+            last_tick: now,
+            next_beacon: now,
+            looped_at: None,
+            unlooped: 0,
+            passes_since: None,
+            peers: BTreeMap::new(),
+            doubters: BTreeSet::new(),
+            signs: Signs::default(),
+        }
+    }
+
+    /// Whether what was found holds for these orders too.
+    pub(super) fn fits(&self, network: &ProbedNetwork) -> bool {
+        let own = &self.network;
+        own.bridge == network.bridge
+            && own.vlan == network.vlan
+            && own.gateway == network.gateway
+            && own.is_unshared == network.is_unshared
+    }
+
+    pub(super) fn order(&mut self, network: &ProbedNetwork, now: Duration) {
+        self.peers.retain(|host, _| network.peers.contains(host));
+        for host in &network.peers {
+            self.peers.entry(*host).or_insert(Peer { expected_since: now, heard_at: None });
+        }
+        self.network.clone_from(network);
+    }
+
+    /// Sends what is due, except the questions for the gateway, which need the budget.
+    pub(super) fn tick(&mut self, host: HostId, now: Duration, acts: &mut Vec<Act>) {
+        if std::mem::replace(&mut self.last_tick, now) + FROZEN_AFTER <= now {
+            self.awake_since = now;
+        }
+        if self.next_beacon <= now {
+            self.next_beacon = now + PROBE_INTERVAL;
+            self.unlooped = self.unlooped.saturating_add(1);
+            let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
+            acts.extend(frames.map(|frame| Act::Send(self.network.name.clone(), frame)));
+        }
+        // A host that has lost the network itself hears nobody, and that is not their fault.
+        if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
+            for peer in self.peers.values_mut().filter(|peer| !is_recent(peer.heard_at, now)) {
+                *peer = Peer { expected_since: now, heard_at: None };
+            }
+        }
+    }
+
+    fn broadcasts(&mut self, host: HostId, now: Duration) -> Vec<Frame> {
+        if self.network.is_unshared {
+            return Vec::new();
+        }
+        let mut frames = vec![Frame::Notice(Notice::Beacon, host, Vec::new())];
+        if self.is_in_doubt(now) {
+            frames.push(Frame::Doubt(host));
+        }
+        let doubters = Vec::from_iter(std::mem::take(&mut self.doubters));
+        if !doubters.is_empty() {
+            let reaches_gateway = self.gateway.is_reached(now) || is_recent(self.signs.traffic_at, now);
+            frames.push(Frame::Reply { doubters, reaches_gateway });
+        }
+        frames
+    }
+
+    pub(super) fn is_in_doubt(&self, now: Duration) -> bool {
+        self.gateway.open_questions.is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
+    }
+
+    pub(super) fn ask_gateway(&mut self, now: Duration) -> Act {
+        let gateway = &mut self.gateway;
+        let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
+        gateway.steady_since.take_if(|_| 0 < missed);
+        gateway.open_questions = Some((since, missed.saturating_add(1)));
+        gateway.asked_at = Some(now);
+        // A gateway that answers is asked alone, which spares the guests a broadcast. After a miss
+        // both ways take turns: its MAC address may have changed, or a switch may drop broadcasts.
+        let known = gateway.answer.filter(|_| missed.is_multiple_of(2)).map(|(_, mac)| mac);
+        Act::Send(self.network.name.clone(), Frame::WhoHas(self.network.gateway, known))
+    }
+
+    /// Returns when the question was asked; `None`: no question is open.
+    pub(super) fn hear_gateway(&mut self, mac: Mac, now: Duration) -> Option<Duration> {
+        self.gateway.open_questions.take()?;
+        self.gateway.answer = Some((now, mac));
+        self.gateway.steady_since.get_or_insert(now);
+        self.passes_since.get_or_insert(now);
+        self.gateway.asked_at
+    }
+
+    pub(super) fn hear_loop(&mut self, now: Duration) {
+        self.looped_at = Some(now);
+        self.unlooped = 0;
+        self.passes_since.get_or_insert(now);
+    }
+
+    pub(super) fn hear_beacon(&mut self, host: HostId, now: Duration) {
+        self.signs.beacon_at = Some(now);
+        self.peers.entry(host).and_modify(|peer| peer.heard_at = Some(now));
+    }
+
+    pub(super) fn hear_doubt(&mut self, host: HostId) {
+        self.doubters.insert(host);
+    }
+
+    pub(super) const fn hear_reply(&mut self, reaches_gateway: bool, now: Duration) {
+        self.signs.reply_at = Some(now);
+        if reaches_gateway {
+            self.signs.reached_by_peer_at = Some(now);
+        }
+    }
+
+    pub(super) const fn hear_traffic(&mut self, now: Duration) {
+        self.signs.traffic_at = Some(now);
+    }
+
+    fn recent_answer(&self, now: Duration) -> Option<Mac> {
+        self.gateway.answer.filter(|(at, _)| now < *at + LOST_AFTER).map(|(_, mac)| mac)
+    }
+
+    /// Since when the gateway has been asked in vain, once that is long enough to call it silent.
+    fn silent_since(&self, now: Duration) -> Option<Duration> {
+        let (since, count) = self.gateway.open_questions?;
+        let has_waited = since.max(self.awake_since) + LOST_AFTER <= now + PROBE_INTERVAL;
+        (has_waited && LOST_AFTER_PROBES <= count).then_some(since)
+    }
+
+    /// Whether the gateway's silence is no sign of a lost uplink.
+    pub(super) fn is_outvoted(&self, now: Duration) -> bool {
+        #[cfg(bug = "probe_outvotes_traffic")]
+        if log_format::planted::is_on("probe_outvotes_traffic") {
+            return self.network.is_unshared;
+        }
+        let Some(silent_since) = self.silent_since(now) else { return self.network.is_unshared };
+        let Signs { traffic_at, beacon_at, reply_at, reached_by_peer_at } = self.signs;
+        // A host without servers can expect no traffic, so another host's word is enough for it.
+        let proven_at = traffic_at.max(reached_by_peer_at.filter(|_| self.network.is_unused));
+        let is_only_quiet = now < silent_since.max(proven_at.unwrap_or_default()) + TRAFFIC_PAUSE;
+        let hears_all =
+            is_recent(beacon_at, now) && self.peers.values().all(|peer| is_recent(peer.heard_at, now));
+        is_recent(traffic_at, now)
+            || (is_recent(reply_at, now) && is_only_quiet)
+            || (self.gateway.answer.is_none() && hears_all)
+    }
+
+    /// `None`: it is too early to say.
+    pub(super) fn path(&self, now: Duration) -> Option<GuestPath> {
+        let gateway = self.recent_answer(now);
+        let passes_since = self.passes_since.unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
+        let has_waited = passes_since + LOST_AFTER <= now;
+        let is_looping = is_recent(self.looped_at, now);
+        let is_filtered = !is_looping && has_waited && LOST_AFTER_PROBES <= self.unlooped;
+        // A port that passes nothing at all says nothing about the firewall.
+        let is_connected = gateway.is_some() || self.is_outvoted(now);
+        let is_known = match is_connected {
+            true => is_filtered || (is_looping && (gateway.is_some() || has_waited)),
+            false => has_waited && self.silent_since(now).is_some(),
+        };
+        let is_heard = |(host, peer): (&HostId, &Peer)| {
+            let is_overdue = peer.heard_at.unwrap_or(peer.expected_since) + UNHEARD_AFTER <= now;
+            (is_overdue || peer.heard_at.is_some()).then_some((*host, !is_overdue))
+        };
+        (is_known && now < self.last_tick + FROZEN_AFTER).then(|| GuestPath {
+            gateway,
+            filter: (is_filtered && is_connected).then_some(BridgeFilter::Other),
+            peers: self.peers.iter().filter(|_| gateway.is_some()).filter_map(is_heard).collect(),
+            ..GuestPath::default()
+        })
+    }
+}

@@ -1,0 +1,43 @@
+//! The budget for ARP and neighbour discovery. A switch with dynamic ARP inspection disables a port
+//! that sends more than 15 frames a second, and the guests need some of those.
+//!
+//! A host has one budget, since several bridges may share a cable. The fence agent outlives the
+//! engine service, so each of them has a fixed share.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// The frames a second with which the fence agent asks for gateways and servers.
+pub const AGENT_SHARE: usize = 6;
+/// The frames a second with which the engine service announces and probes addresses.
+pub const SERVICE_SHARE: usize = 4;
+const WINDOW: Duration = Duration::from_secs(1);
+
+/// The times of the frames of the last second and of those that wait, the oldest first.
+#[derive(Debug, Clone, Default)]
+pub struct Budget(VecDeque<Duration>);
+
+impl Budget {
+    /// A budget of which nothing is spent.
+    pub const fn new() -> Self {
+        Self(VecDeque::new())
+    }
+
+    /// Whether one more frame now would keep to so many in any second.
+    pub fn has_room(&self, limit: usize, now: Duration) -> bool {
+        self.next_turn(limit, now) <= now
+    }
+
+    /// Books a frame, and returns when it may be sent.
+    pub fn book(&mut self, limit: usize, now: Duration) -> Duration {
+        let turn = self.next_turn(limit, now);
+        self.0.retain(|at| now < *at + WINDOW);
+        self.0.push_back(turn);
+        turn
+    }
+
+    fn next_turn(&self, limit: usize, now: Duration) -> Duration {
+        let oldest = self.0.iter().rev().nth(limit.saturating_sub(1));
+        oldest.map_or(now, |at| now.max(*at + WINDOW))
+    }
+}

@@ -1,0 +1,246 @@
+//! One agent among stand-ins that answer as a test says: its budget, its verdict about a gateway
+//! that misses probes, and its questions by SIP.
+
+use std::net::SocketAddr;
+
+use engine_protocol::fencing::budget::{AGENT_SHARE, Budget};
+use engine_protocol::fencing::{Findings, SipTarget};
+
+use super::*;
+
+const STEP: Duration = Duration::from_millis(100);
+const OWN: HostId = HostId::new(2);
+
+struct Lan {
+    agent: Agent,
+    held: Vec<Held>,
+    now: Duration,
+    sent: Vec<(Duration, Act)>,
+}
+
+impl Lan {
+    fn new(orders: &Orders) -> Self {
+        let now = Duration::from_secs(100);
+        let mut agent = Agent::default();
+        agent.order(orders, now);
+        Self { agent, held: Vec::new(), now, sent: Vec::new() }
+    }
+
+    /// `answer` gives the frames that follow an act. The bridge loops every packet.
+    fn pass(&mut self, seconds: u32, answer: impl Fn(&Act) -> Option<Frame>) {
+        for _ in 0..10 * seconds {
+            self.now += STEP;
+            let mut acts = Vec::new();
+            self.agent.tick(&self.held, self.now, &mut acts);
+            while let Some(act) = acts.pop() {
+                let heard = answer(&act);
+                match &act {
+                    Act::Send(name, frame) => {
+                        let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
+                        if let Some(frame) = heard.or(looped) {
+                            self.agent.hear((name, &frame), &self.held, self.now, &mut acts);
+                        }
+                    }
+                    Act::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.vps, self.now),
+                    Act::Renew(vps, at) => {
+                        self.held
+                            .iter_mut()
+                            .filter(|own| own.vps == *vps)
+                            .for_each(|own| own.gate.renewed_at = *at);
+                    }
+                    Act::AskSip(_) | Act::Confirm(..) => {}
+                }
+                self.sent.push((self.now, act));
+            }
+        }
+    }
+
+    fn findings(&self) -> Findings {
+        self.agent.findings(self.now)
+    }
+
+    fn answers(&self) -> Vec<Option<bool>> {
+        self.findings().sightings.iter().map(|own| own.answers).collect()
+    }
+
+    fn is_lost(&self) -> bool {
+        let found = self.findings();
+        found.paths[0].1.gateway.is_none() && found.outvoted.is_empty()
+    }
+
+    fn questions_in_busiest_second(&self) -> usize {
+        let is_question = |(_, act): &&(Duration, Act)| {
+            matches!(act, Act::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..)))
+        };
+        let times = Vec::from_iter(self.sent.iter().filter(is_question).map(|(at, _)| *at));
+        let second_from = |from: &Duration| *from..*from + Duration::from_secs(1);
+        times
+            .iter()
+            .map(|from| times.iter().filter(|at| second_from(from).contains(at)).count())
+            .max()
+            .unwrap()
+    }
+}
+
+fn router(act: &Act) -> Option<Frame> {
+    matches!(act, Act::Send(_, Frame::WhoHas(asked, _)) if *asked == address(1))
+        .then_some(Frame::Has(address(1), ROUTER))
+}
+
+/// The router, and the kernel of the server that `orders` names.
+fn kernel(act: &Act) -> Option<Frame> {
+    let is_asked = matches!(act, Act::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
+    is_asked.then_some(Frame::Has(address(9), CARD)).or_else(|| router(act))
+}
+
+/// Orders to claim so many servers of one host, which are spread over so many networks.
+fn crowd(servers: u8, networks: u8) -> Orders {
+    let one = orders(2, Some(Duty::ClaimIfSilent));
+    let name = |number: u8| format!("lan{}", number % networks);
+    let network = |number| ProbedNetwork { name: name(number), ..one.networks[0].clone() };
+    let server = |number| Watched {
+        vps: VpsId::new([number; 16]),
+        network: name(number),
+        address: address(9 + number),
+        ..one.watched[0].clone()
+    };
+    Orders {
+        networks: (0..networks).map(network).collect(),
+        watched: (0..servers).map(server).collect(),
+        ..one
+    }
+}
+
+#[test]
+fn a_budget_delays_only_the_frames_beyond_its_limit() {
+    let mut budget = Budget::new();
+    let turns =
+        [0, 0, 300, 300, 300, 5_000].map(|millis| budget.book(2, Duration::from_millis(millis)).as_millis());
+    assert_eq!(turns, [0, 0, 1_000, 1_000, 2_000, 5_000]);
+}
+
+#[test]
+fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_many_they_are() {
+    for (servers, networks) in [(1, 1), (200, 1), (200, 17)] {
+        let orders = crowd(servers, networks);
+        let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
+        lan.pass(5, router);
+        lan.agent.order(&orders, lan.now);
+        lan.pass(10, router);
+        assert!(lan.findings().sightings.iter().all(|own| own.answers == Some(false) && !own.is_fenced));
+        lan.pass(1, router);
+        assert!(lan.findings().sightings.iter().all(|own| own.is_fenced), "{servers} on {networks}");
+        assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
+    }
+}
+
+#[test]
+fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
+    let mut lan = Lan::new(&crowd(40, 1));
+    let all_but_one = |act: &Act| match act {
+        Act::Send(_, Frame::WhoHas(asked, Some(CARD))) if *asked != address(40) => {
+            Some(Frame::Has(*asked, CARD))
+        }
+        Act::Send(..) | Act::Renew(..) | Act::Confirm(..) | Act::AskSip(_) => router(act),
+    };
+    lan.pass(5, all_but_one);
+    assert!(!lan.answers().contains(&Some(false)));
+    lan.pass(15, all_but_one);
+    assert_eq!(lan.answers(), Vec::from_iter((9..49).map(|last| Some(last != 40))));
+}
+
+#[test]
+fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() {
+    let orders = crowd(12, 12);
+    let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
+    let gate = Gate { renewed_at: STEP, ..Gate::default() };
+    let held = |own: Watched| Held { vps: own.vps, network: own.network, address: own.address, gate };
+    lan.held = orders.watched.into_iter().map(held).collect();
+    lan.pass(25, router);
+    for _ in 0..20 {
+        lan.pass(1, router);
+        assert!(lan.held.iter().all(|own| own.gate.is_open(lan.now)));
+    }
+    assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
+}
+
+#[test]
+fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_other_signs() {
+    let after_answers = |is_unused| {
+        let mut orders = orders(2, None);
+        orders.networks[0].is_unused = is_unused;
+        let mut lan = Lan::new(&orders);
+        lan.pass(3, router);
+        lan.sent.clear();
+        lan
+    };
+    let peer = |reaches_gateway| {
+        move |act: &Act| {
+            let reply = Frame::Reply { doubters: vec![OWN], reaches_gateway };
+            matches!(act, Act::Send(_, Frame::Doubt(OWN))).then_some(reply)
+        }
+    };
+    let mut lan = after_answers(false);
+    lan.pass(12, |_| None);
+    assert!(lan.is_lost());
+    for to in [None, Some(ROUTER)] {
+        let question = Act::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
+        assert!(3 < lan.sent.iter().filter(|(_, act)| *act == question).count());
+    }
+    lan.agent.hear_traffic("lan", lan.now);
+    assert!(!lan.is_lost());
+    lan.pass(11, |_| None);
+    assert!(lan.is_lost());
+
+    for (is_unused, reaches_gateway, is_lost_at_last) in
+        [(true, true, false), (true, false, true), (false, true, true)]
+    {
+        let mut lan = after_answers(is_unused);
+        lan.pass(140, peer(reaches_gateway));
+        assert!(!lan.is_lost());
+        lan.pass(20, peer(reaches_gateway));
+        assert_eq!(lan.is_lost(), is_lost_at_last);
+    }
+}
+
+#[test]
+fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
+    let mut orders = orders(2, None);
+    orders.networks[0].is_unshared = true;
+    let mut lan = Lan::new(&orders);
+    lan.pass(12, router);
+    assert!(lan.sent.iter().all(|(_, act)| matches!(act, Act::Send(_, Frame::Loop))));
+    assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
+    // Any other frame takes the place of the packet that should come back.
+    lan.pass(12, |_| Some(Frame::Doubt(OWN)));
+    assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_some());
+}
+
+#[test]
+fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves() {
+    let pbx = |act: &Act| matches!(act, Act::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
+    let serving_port = |act: &Act| {
+        matches!(act, Act::Send(_, Frame::WhoServes(..)))
+            .then_some(Frame::Has(address(9), CARD))
+            .or_else(|| kernel(act))
+    };
+    type Answer = fn(&Act) -> Option<Frame>;
+    let cases: [(&str, [Answer; 3], bool); 5] = [
+        ("hung", [pbx, pbx, kernel], false),
+        ("answers", [pbx, pbx, pbx], true),
+        ("serves phones", [pbx, pbx, serving_port], true),
+        ("never answered", [kernel, kernel, kernel], true),
+        ("has banned the standby", [pbx, kernel, kernel], true),
+    ];
+    for (case, [at_first, later, in_doubt], answers) in cases {
+        let address = SocketAddr::new(address(9), 5060);
+        let target = SipTarget { vps: PBX, holder: HostId::new(1), network: "lan".to_owned(), address };
+        let orders = |duty| Orders { sip_targets: vec![target.clone()], ..orders(2, duty) };
+        let mut lan = Lan::new(&orders(None));
+        lan.pass(5, at_first);
+        lan.pass(310, later);
+        lan.agent.order(&orders(Some(Duty::Ask)), lan.now);
+        lan.pass(30, in_doubt);
+        assert_eq!(lan.answers(), [Some(answers)], "{case}");
+    }
+}

@@ -1,0 +1,96 @@
+//! The interfaces through which the agent speaks on one network.
+
+use std::io;
+use std::os::fd::OwnedFd;
+
+use engine_protocol::fencing::agent::Frame;
+use engine_protocol::fencing::{FenceKey, ProbedNetwork};
+use log_format::event::{Mac, Problem};
+use pcap::{Active, Capture};
+use rustix::event::epoll;
+
+use super::frames::{Wire, capture_filter};
+use crate::network::outlet::Outlet;
+use crate::network::probe::{Interfaces, OwnAddresses, Probes};
+
+/// The most frames that are read from one interface before the others get their turn.
+const MAX_FRAMES: usize = 256;
+
+/// A probe port, and the host's own interface if that can send in its place.
+pub(super) struct Port {
+    /// The probe port's interface index.
+    pub(super) number: u32,
+    pub(super) network: ProbedNetwork,
+    pub(super) mac: Mac,
+    pub(super) own: OwnAddresses,
+    capture: Capture<Active>,
+    /// Questions and notices leave the same way, so the gateway's answer shows that claims get out.
+    outlet: Option<(Outlet, Capture<Active>)>,
+    is_broken: bool,
+}
+
+impl Port {
+    pub(super) fn open(
+        probes: &Probes,
+        interfaces: &Interfaces,
+        network: &ProbedNetwork,
+        mac: Mac,
+    ) -> Result<Self, Problem> {
+        let outlet = match interfaces.outlet(network) {
+            Some(outlet) => Some((outlet.clone(), outlet.listen()?)),
+            None => None,
+        };
+        let (number, capture) = probes.add(network, mac, &capture_filter(mac))?;
+        let own = interfaces.own_addresses(network);
+        Ok(Self { number, network: network.clone(), mac, own, capture, outlet, is_broken: false })
+    }
+
+    /// Whether it works, and sends from the interface that would be chosen now.
+    pub(super) fn is_current(&self, interfaces: &Interfaces) -> bool {
+        let used = self.outlet.as_ref().map(|(outlet, _)| outlet);
+        !self.is_broken && interfaces.outlet(&self.network).as_ref() == used
+    }
+
+    /// Lets its frames end the waits of `poller`, under the port's number.
+    pub(super) fn register(&self, poller: &OwnedFd) -> io::Result<()> {
+        let data = epoll::EventData::new_u64(self.number.into());
+        for capture in self.outlet.iter().map(|(_, capture)| capture).chain([&self.capture]) {
+            epoll::add(poller, capture, data, epoll::EventFlags::IN)?;
+        }
+        Ok(())
+    }
+
+    /// The frames that have come, each with the MAC address of its sender.
+    pub(super) fn receive(&mut self, key: FenceKey, poller: &OwnedFd) -> Vec<(Frame, Mac)> {
+        let wire = Wire { key, mac: self.mac, address: None, network: &self.network };
+        let mut frames = Vec::new();
+        for capture in self.outlet.iter_mut().map(|(_, capture)| capture).chain([&mut self.capture]) {
+            for _ in 0..MAX_FRAMES {
+                match capture.next_packet().map(|packet| wire.decode(packet.data)) {
+                    Ok(heard) => frames.extend(heard),
+                    Err(pcap::Error::TimeoutExpired) => break,
+                    // The interface has gone, and would end every wait until the next upkeep.
+                    Err(_) => {
+                        let _was_removed_before = epoll::delete(poller, &*capture);
+                        self.is_broken = true;
+                        break;
+                    }
+                }
+            }
+        }
+        frames
+    }
+
+    pub(super) fn send(&mut self, key: FenceKey, frame: &Frame) {
+        let mut wire = Wire { key, mac: self.mac, address: None, network: &self.network };
+        let mut capture = &mut self.capture;
+        if let Some((outlet, own)) = self.outlet.as_mut().filter(|_| *frame != Frame::Loop) {
+            wire.mac = outlet.mac;
+            wire.address = outlet.address;
+            capture = own;
+        }
+        for bytes in wire.encode(frame) {
+            let _counts_as_lost = capture.sendpacket(bytes);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! Tells a network where a container is. Everything here acts on the network namespace of the
+//! calling thread.
+//!
+//! A server keeps its MAC address when it changes hosts, so only the switches have to learn
+//! something at once. Any frame teaches them, and RARP counts against no limit for ARP.
+
+use std::fs;
+use std::net::IpAddr;
+use std::thread;
+use std::time::Duration;
+
+use log_format::event::{Mac, Problem};
+use pcap::{Active, Capture};
+
+use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_turn};
+use super::{cards, ip, netlink};
+use crate::problem::{IoContext, failed};
+
+/// How many times a location is shown, since a single frame can be lost.
+const ROUNDS: usize = 3;
+const ROUND_INTERVAL: Duration = Duration::from_millis(50);
+const RARP_TYPE: [u8; 2] = [0x80, 0x35];
+const RARP_REQUEST: u8 = 3;
+/// The most addresses of a container that are announced. Its root can add any number.
+const MAX_ADDRESSES: usize = 16;
+/// The smallest capture, since it only sends.
+const FRAME_BYTES: i32 = 64;
+const BUFFER_BYTES: i32 = 4 << 10;
+
+/// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the kernel
+/// also advertises each IPv6 address, even if the MAC address is unchanged.
+pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
+    let mut senders = Vec::new();
+    for (name, mac) in cards {
+        fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")
+            .doing("turn off gratuitous ARP")?;
+        let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
+        // A card that its guest keeps down cannot be opened, and has nothing to show.
+        senders.push((name, mac, open(name).ok()));
+    }
+    for round in 0..ROUNDS {
+        if round > 0 {
+            thread::sleep(ROUND_INTERVAL);
+        }
+        for (name, mac, sender) in &mut senders {
+            ip(&format!("link set dev {name} address {mac}"))?;
+            let _counts_as_lost = sender.as_mut().map(|sender| sender.sendpacket(reverse_request(**mac)));
+        }
+    }
+    // The kernel takes tens of milliseconds to close a capture, so a start does not wait.
+    let senders = Vec::from_iter(senders.into_iter().map(|(.., sender)| sender));
+    drop(thread::Builder::new().spawn(move || drop(senders)));
+    Ok(())
+}
+
+/// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the budget.
+pub(crate) fn announce_addresses() -> Result<(), Problem> {
+    let links = netlink::links().doing("list the server's interfaces")?;
+    let addresses = netlink::addresses().doing("list the server's addresses")?;
+    let mut frames = Vec::new();
+    for (name, sender) in cards()? {
+        let number = links.iter().find(|link| link.name == name && link.is_up).map(|link| link.number);
+        for prefix in addresses.iter().filter(|prefix| number.is_some() && prefix.link == number) {
+            let IpAddr::V4(from) = prefix.net.addr() else { continue };
+            let question = Question { sender, from, address: from.into(), to: None, mark: [0; 4] };
+            frames.extend(question.frame().map(|frame| (name.clone(), frame)));
+        }
+    }
+    for (place, (name, frame)) in frames.into_iter().take(MAX_ADDRESSES).enumerate() {
+        if place > 0 {
+            await_turn();
+        }
+        let mut sender = open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
+        // The port drops it while the server has no lease.
+        let _counts_as_lost = sender.sendpacket(frame);
+    }
+    Ok(())
+}
+
+fn open(card: &str) -> Result<Capture<Active>, pcap::Error> {
+    Capture::from_device(card)?.immediate_mode(true).snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()
+}
+
+/// The frame with which QEMU announces a machine, too.
+fn reverse_request(Mac(mac): Mac) -> Vec<u8> {
+    let header = [&BROADCAST[..], &mac, &RARP_TYPE, &ARP_START, &[RARP_REQUEST]].concat();
+    let mut frame = [&header[..], &mac, &[0; 4], &mac].concat();
+    frame.resize(SHORTEST_FRAME, 0);
+    frame
+}

@@ -1,0 +1,100 @@
+//! The host's own interface on a network. The fence agent sends from it where it can, so that the
+//! switch sees no further MAC address, and the gateway gets an ordinary request.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use engine_protocol::FORGED_MARK;
+use engine_protocol::fencing::ProbedNetwork;
+use log_format::event::{Mac, Problem};
+use pcap::{Active, Capture};
+use socket2::{SockFilter, SockRef};
+
+use super::netlink::{Link, Prefix};
+use super::ports;
+use crate::problem::{IoContext, failed};
+
+/// Room for a neighbour advertisement.
+const FRAME_BYTES: u16 = 128;
+const BUFFER_BYTES: i32 = 64 << 10;
+/// More frames than that buffer holds.
+const MAX_BUFFERED_FRAMES: usize = 4_096;
+
+// Operations of classic BPF, and the offsets of a frame's properties (linux/filter.h).
+const LOAD_WORD: u16 = 0x20;
+const LOAD_HALF: u16 = 0x28;
+const LOAD_BYTE: u16 = 0x30;
+const IF_EQUAL: u16 = 0x15;
+const IF_BITS: u16 = 0x45;
+const RETURN: u16 = 0x06;
+const PACKET_TYPE: u32 = 0xffff_f004;
+const MARK: u32 = 0xffff_f014;
+const HAS_VLAN_TAG: u32 = 0xffff_f030;
+
+/// Passes ARP and neighbour advertisements for this host, unless a guest has forged them. The
+/// language of libpcap cannot read that mark. A jump names how many instructions it skips.
+const ANSWERS: [SockFilter; 15] = [
+    SockFilter::new(LOAD_WORD, 0, 0, MARK),
+    SockFilter::new(IF_BITS, 12, 0, FORGED_MARK),
+    SockFilter::new(LOAD_WORD, 0, 0, PACKET_TYPE),
+    SockFilter::new(IF_EQUAL, 0, 10, 0), // for this host
+    SockFilter::new(LOAD_WORD, 0, 0, HAS_VLAN_TAG),
+    SockFilter::new(IF_EQUAL, 0, 8, 0),
+    SockFilter::new(LOAD_HALF, 0, 0, 12),
+    SockFilter::new(IF_EQUAL, 5, 0, 0x0806), // ARP
+    SockFilter::new(IF_EQUAL, 0, 5, 0x86dd), // IPv6
+    SockFilter::new(LOAD_BYTE, 0, 0, 20),
+    SockFilter::new(IF_EQUAL, 0, 3, 58), // ICMPv6
+    SockFilter::new(LOAD_BYTE, 0, 0, 54),
+    SockFilter::new(IF_EQUAL, 0, 1, 136), // advertisement
+    SockFilter::new(RETURN, 0, 0, FRAME_BYTES as u32),
+    SockFilter::new(RETURN, 0, 0, 0),
+];
+
+/// A network's bridge, or a VLAN interface on it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outlet {
+    name: String,
+    pub(crate) mac: Mac,
+    /// The host's address there, if possible one in the gateway's subnet.
+    pub(crate) address: Option<Ipv4Addr>,
+}
+
+impl Outlet {
+    /// `None`: the host is not known to be in the network's VLAN.
+    pub(super) fn choose(links: &[Link], addresses: &[Prefix], network: &ProbedNetwork) -> Option<Self> {
+        let bridge = ports::named(links, &network.bridge)?;
+        let on = |link: &Link| {
+            let number = link.number;
+            addresses.iter().filter(move |prefix| prefix.link == Some(number)).map(|prefix| prefix.net)
+        };
+        let near = |link: &Link| on(link).find(|own| own.contains(&network.gateway));
+        let link = match network.vlan {
+            Some(_) => links.iter().find(|link| {
+                link.kind == "vlan"
+                    && link.parent == Some(bridge.number)
+                    && link.is_up
+                    && near(link).is_some()
+            })?,
+            None if !bridge.filters_vlans || near(bridge).is_some() => bridge,
+            None => return None,
+        };
+        let address = near(link).into_iter().chain(on(link)).find_map(|own| match own.addr() {
+            IpAddr::V4(address) => Some(address),
+            IpAddr::V6(_) => None,
+        });
+        Some(Self { name: link.name.clone(), mac: link.mac?, address })
+    }
+
+    /// Opens it for sending, and for the answers to questions.
+    pub(crate) fn listen(&self) -> Result<Capture<Active>, Problem> {
+        let open = || {
+            let wanted = Capture::from_device(self.name.as_str())?.immediate_mode(true);
+            wanted.snaplen(FRAME_BYTES.into()).buffer_size(BUFFER_BYTES).open()?.setnonblock()
+        };
+        let mut capture =
+            open().map_err(|error| failed(format!("cannot listen on {}: {error}", self.name)))?;
+        SockRef::from(&capture).attach_filter(&ANSWERS).doing("filter the answers to probes")?;
+        let _unfiltered = (0..MAX_BUFFERED_FRAMES).take_while(|_| capture.next_packet().is_ok()).count();
+        Ok(capture)
+    }
+}

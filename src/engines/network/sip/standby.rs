@@ -1,0 +1,71 @@
+//! The OPTIONS requests with which a standby asks the servers of other hosts. Nothing here waits.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::time::Duration;
+
+use engine_protocol::fencing::SipTarget;
+use ipnet::IpNet;
+use log_format::ids::VpsId;
+use rustix::net::{self, SendFlags};
+
+use super::{RESPONSE_START, options_request};
+
+/// A question that is not repeated within this time is given up.
+const PATIENCE: Duration = Duration::from_secs(4);
+
+struct Question {
+    socket: UdpSocket,
+    request: String,
+    sent_at: Duration,
+}
+
+/// It has at most one question for each server of the agent's orders.
+#[derive(Default)]
+pub(crate) struct Questions(BTreeMap<VpsId, Question>);
+
+impl Questions {
+    /// Sends or repeats the question for a server in this subnet.
+    pub(crate) fn ask(&mut self, target: &SipTarget, subnet: IpNet, now: Duration) -> io::Result<()> {
+        let mut flags = SendFlags::empty();
+        let question = match self.0.entry(target.vps) {
+            Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
+            Entry::Occupied(entry) => {
+                // Otherwise the kernel would check the server's MAC address, outside the budget.
+                flags.set(SendFlags::CONFIRM, subnet.contains(&entry.get().socket.local_addr()?.ip()));
+                entry.into_mut()
+            }
+        };
+        question.sent_at = now;
+        net::send(&question.socket, question.request.as_bytes(), flags)?;
+        Ok(())
+    }
+
+    /// The servers that have answered since the last call, with any status.
+    pub(crate) fn take_answered(&mut self, now: Duration) -> Vec<VpsId> {
+        let answered = self.0.extract_if(.., |_, question| question.is_answered());
+        let answered = answered.map(|(vps, _)| vps).collect();
+        self.0.retain(|_, question| now < question.sent_at + PATIENCE);
+        answered
+    }
+}
+
+impl Question {
+    fn open(to: SocketAddr, now: Duration) -> io::Result<Self> {
+        let any: IpAddr =
+            if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let socket = UdpSocket::bind((any, 0))?;
+        socket.set_nonblocking(true)?;
+        socket.connect(to)?;
+        let id = format!("standby{:x}", now.as_nanos());
+        let request = options_request((socket.local_addr()?, to), "UDP", &id);
+        Ok(Self { socket, request, sent_at: now })
+    }
+
+    fn is_answered(&self) -> bool {
+        let mut start = [0; RESPONSE_START.len()];
+        self.socket.recv(&mut start).is_ok() && start == *RESPONSE_START
+    }
+}

@@ -1,0 +1,87 @@
+//! Announces the addresses of servers that have come onto the network, within the budget for ARP.
+//! No start waits for that.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+use log_format::ids::VpsId;
+
+use super::{Service, guest};
+use crate::engine::Guest;
+use crate::network::neighbours::await_turn;
+use crate::process::since_boot;
+use crate::qemu;
+use crate::records::held;
+
+/// The seconds between the rounds for a container, as in RFC 5227.
+const CONTAINER_PAUSES: &[u64] = &[2];
+/// A machine's own driver sends its ARP, so the rounds must last until it has booted.
+const MACHINE_PAUSES: &[u64] = &[1, 2, 3, 4, 5, 5, 10, 10, 10, 15, 15];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Round {
+    /// The first rounds of all servers go before any repetition.
+    number: usize,
+    due_at: Duration,
+}
+
+#[derive(Default)]
+pub(super) struct Announcer {
+    /// The next round of each server that has one.
+    rounds: Mutex<BTreeMap<VpsId, Round>>,
+    has_news: Condvar,
+}
+
+impl Announcer {
+    /// Shows the switches at once where a server is, and lets its addresses follow.
+    pub(super) fn begin(&self, vps: VpsId, guest: &dyn Guest) {
+        self.enqueue(vps);
+        if let Err(problem) = guest.show_location() {
+            tracing::warn!(%vps, "cannot announce a server: {problem}");
+        }
+    }
+
+    pub(super) fn enqueue(&self, vps: VpsId) {
+        held(&self.rounds).insert(vps, Round { number: 0, due_at: since_boot() });
+        self.has_news.notify_one();
+    }
+
+    fn await_round(&self) -> (VpsId, Round) {
+        let mut rounds = held(&self.rounds);
+        loop {
+            let now = since_boot();
+            let due = rounds.iter().filter(|(_, round)| round.due_at <= now).min_by_key(|(_, round)| **round);
+            if let Some(next) = due.map(|(vps, _)| *vps).and_then(|vps| rounds.remove_entry(&vps)) {
+                return next;
+            }
+            let pause = rounds.values().map(|round| round.due_at.saturating_sub(now)).min();
+            rounds = match pause {
+                Some(pause) => {
+                    self.has_news.wait_timeout(rounds, pause).unwrap_or_else(PoisonError::into_inner).0
+                }
+                None => self.has_news.wait(rounds).unwrap_or_else(PoisonError::into_inner),
+            };
+        }
+    }
+}
+
+impl Service {
+    pub(super) fn keep_announcing(self: &Arc<Self>) {
+        loop {
+            let (vps, round) = self.announcer.await_round();
+            let place = self.places.of(vps);
+            let Some(guest) = guest(&place) else { continue };
+            await_turn();
+            if let Err(problem) = guest.announce() {
+                tracing::debug!(%vps, "cannot announce a server, which may have stopped: {problem}");
+            }
+            let pauses = if qemu::hardware::is_recorded(&place) { MACHINE_PAUSES } else { CONTAINER_PAUSES };
+            if let Some(seconds) = pauses.get(round.number) {
+                let next =
+                    Round { number: round.number + 1, due_at: since_boot() + Duration::from_secs(*seconds) };
+                held(&self.announcer.rounds).entry(vps).or_insert(next);
+            }
+        }
+    }
+}
