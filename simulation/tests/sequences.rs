@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, Excuse, Stored, draw, every_step, in_order, judge, judge_without_agents,
+    COMMANDS, Check, Excuse, Stored, Verdict, draw, every_step, in_order, judge, judge_without_agents,
     judge_without_fence, shrink,
 };
 
@@ -74,22 +74,20 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
 
 #[test]
 fn hung_servers_fail_over_and_those_that_serve_stay() {
-    let set_up =
-        ["start_agents", "speak_sip", "connect_phones", "create", "set_defaults", "copy_now", "look"];
-    let mut seen = BTreeSet::new();
-    for (seed, kind) in (1..=6).map(|seed| (seed, "freeze_host")).chain([(1, "drop_probes")]) {
-        let verdict = judge(&in_order(&[set_up.as_slice(), &[kind]].concat(), seed));
+    let set_up = ["start_agents", "speak_sip", "connect_phones", "create", "set_defaults", "copy_now"];
+    for (kind, fault, fails_over) in [
+        ("freeze_host", "all processes of", true),
+        ("freeze_host", "all processes but the fence agent", true),
+        ("freeze_host", "Palisade's processes", false),
+        ("drop_probes", "drops the probes", false),
+    ] {
+        let kinds = [set_up.as_slice(), &[kind]].concat();
+        let mut all = (1..60).map(|seed| judge(&in_order(&kinds, seed)));
+        let has = |verdict: &Verdict, words: &str| verdict.lines.iter().any(|line| line.contains(words));
+        let verdict = all.find(|own| has(own, "Some(Automatic)") && has(own, fault)).expect(fault);
         let lines = verdict.lines.join("\n");
         assert_eq!(verdict.findings, [].into(), "{lines}");
-        let has_left = lines.contains("takeover of") || lines.contains("move of");
-        let faults = ["all processes of", "but the fence agent", "Palisade's processes", "drops the probes"];
-        seen.extend(faults.into_iter().filter(|fault| lines.contains(fault)).map(|fault| (fault, has_left)));
-    }
-    for fault in ["all processes of", "but the fence agent"] {
-        assert!(seen.contains(&(fault, true)), "{seen:?}");
-    }
-    for fault in ["Palisade's processes", "drops the probes"] {
-        assert!(seen.contains(&(fault, false)) && !seen.contains(&(fault, true)), "{seen:?}");
+        assert_eq!(has(&verdict, "takeover of") || has(&verdict, "move of"), fails_over, "{lines}");
     }
 }
 

@@ -170,6 +170,8 @@ impl World {
                 && self.judge.plain.calm_since.is_some()
                 && state.is_telephone_system(vps)
                 && self.must_be_fenced(host, vps.id)
+                // Only a server with a lease has the classifier that finds it mute.
+                && self.source.site.engines.get(&host).is_some_and(|own| own.gates.contains_key(&vps.id))
         };
         state.servers_at(host).filter(is_known).map(|vps| vps.id)
     }
