@@ -134,11 +134,14 @@ impl Compute {
         let is_blocked =
             self.path_trouble(host, network).is_some_and(|own| own != PathTrouble::GatewaySilent);
         let is_silent = verdict.is_some_and(|verdict| self.is_loss(network, verdict));
+        let awaits_agent = self.has_gateway_answered(network)
+            && self.is_probe_unanswered(host, &network.name)
+            && self.is_shared_by_others(host, network);
         let is_lost = if is_blocked || is_silent || lacks_carrier == Some(true) {
             true
         } else if verdict == Some(ProbeVerdict::Outvoted) {
             false
-        } else if self.has_gateway_answered(network) && self.is_probe_unanswered(host, &network.name) {
+        } else if awaits_agent {
             // The agent has no verdict yet, or the log has yet to learn that the gateway is back.
             return None;
         } else {

@@ -19,8 +19,8 @@ use crate::servers::sequences::{Check, Excuse};
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
 /// How long hosts need a majority to test the way of their claims, and to arm a server.
 const ARMS_WITHIN: Duration = Duration::from_secs(15);
-/// How long a host's agent and the log take to learn that its uplink is back.
-const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(8);
+/// How long a new agent whose probes are dropped takes to judge its uplink, and the log to learn that.
+const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 
 /// What the judge knows of the hosts' paths to the phones.
 #[derive(Default)]
