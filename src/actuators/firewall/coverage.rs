@@ -1,6 +1,7 @@
 //! Which devices the chain hooks into. Frames that a bridge passes on between its ports never meet
 //! a hook on the bridge itself, so a bridge brings its ports with it: on a hypervisor the guests
-//! are behind them.
+//! are behind them. And routed packets only leave through a bridge, so one without a way out of the
+//! machine, such as Docker's, brings the devices from which the kernel routes.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +32,9 @@ pub(super) struct Coverage {
     pub(super) repeats: Vec<DeviceName>,
     /// Those of them where a fast path pays: it is for what comes from outside.
     pub(super) fast: Vec<DeviceName>,
-    /// The devices of the layout, with their ports.
+    /// The bridges that only routed packets reach from outside, whose addresses NAT may hide.
+    pub(super) inner: Vec<DeviceName>,
+    /// The devices of the layout with their ports, and those that route to them.
     pub(super) covered: Vec<Covered>,
     /// Devices of the layout that are not there.
     pub(super) missing: Vec<DeviceName>,
@@ -46,11 +49,33 @@ fn is_probe(link: &Link) -> bool {
         .is_some_and(|rest| rest.len() == 8 && u32::from_str_radix(rest, 16).is_ok())
 }
 
+fn is_named(layout: &Layout, link: &Link) -> bool {
+    layout.devices().iter().any(|name| name.get() == link.name)
+}
+
+/// Whether this is a bridge that packets from outside reach only through the host's routes.
+fn is_behind_routes(link: &Link, links: &[Link]) -> bool {
+    link.kind == Kind::Bridge
+        && link.forwards
+        && !link.is_tunnelled
+        && !links.iter().any(|port| port.master == Some(link.number) && port.is_uplink())
+}
+
+/// The devices through which packets for a named bridge arrive, if the host routes them there.
+fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
+    let is_named = |link: &Link| is_named(layout, link);
+    if !links.iter().any(|link| is_named(link) && is_behind_routes(link, links)) {
+        return Vec::new();
+    }
+    let is_entrance = |link: &&Link| link.forwards && link.master.is_none() && link.kind != Kind::Loopback;
+    links.iter().filter(is_entrance).filter(|link| !is_named(link) && !link.is_tunnelled).collect()
+}
+
 impl Coverage {
     /// Of more devices than a chain takes those go first that the layout names, or that lead out of
     /// the machine.
     pub(super) fn of(layout: &Layout, links: &[Link]) -> Self {
-        let is_named = |link: &Link| layout.devices().iter().any(|name| name.get() == link.name);
+        let is_named = |link: &Link| is_named(layout, link);
         let is_chosen = |link: &&Link| {
             is_named(link)
                 || (link.is_tunnelled && layout.is_on_devices())
@@ -61,6 +86,7 @@ impl Coverage {
             let number = Some(bridge.number).filter(|_| bridge.kind == Kind::Bridge);
             links.iter().filter(move |link| link.master.is_some() && link.master == number && !is_probe(link))
         };
+        let routing = routing_devices(layout, links);
         let is_inner = |link: &Link| {
             chosen
                 .iter()
@@ -69,6 +95,7 @@ impl Coverage {
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
             .iter()
             .flat_map(|link| std::iter::once(*link).chain(ports(link)))
+            .chain(routing.iter().copied())
             .map(|link| {
                 (is_inner(link) || !(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge), link)
             })
@@ -97,11 +124,15 @@ impl Coverage {
         let covered = chosen.iter().filter_map(|link| {
             Some(Covered { device: of(link)?, ports: sorted(ports(link).filter_map(of)) })
         });
+        let routing =
+            routing.iter().filter_map(|link| Some(Covered { device: of(link)?, ports: Vec::new() }));
+        let inner = links.iter().filter(|link| layout.is_on_devices() && is_behind_routes(link, links));
         let is_there = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
         Self {
             repeats: sorted(links.iter().filter(is_repeat).filter_map(of)),
             fast: sorted(fast.filter_map(of)),
-            covered: covered.collect(),
+            inner: sorted(inner.filter_map(|link| DeviceName::try_new(&link.name).ok()).take(MAX_DEVICES)),
+            covered: covered.chain(routing).collect(),
             missing: layout.devices().iter().filter(|name| !is_there(name)).cloned().collect(),
             left_out,
             hooked: sorted(hooked.into_values()),
@@ -177,6 +208,7 @@ mod tests {
             kind,
             has_ethernet: true,
             is_tunnelled: false,
+            forwards: false,
         }
     }
 
@@ -221,6 +253,20 @@ mod tests {
         assert_eq!((names(&coverage.hooked), names(&coverage.missing)), (vec!["eno1"], vec!["eno9"]));
         assert_eq!(names(&coverage.fast), ["eno1"]);
         assert!(coverage.repeats.is_empty());
+    }
+
+    #[test]
+    fn a_bridge_without_a_way_out_brings_the_devices_that_route_to_it() {
+        let mut links = hypervisor();
+        links.extend([link(8, "docker0", Kind::Bridge, 0), link(9, "veth1", Kind::Other, 8)]);
+        assert_eq!(names(&Coverage::of(&on(&["docker0"]), &links).hooked), ["docker0", "veth1"]);
+        links.iter_mut().for_each(|link| link.forwards = true);
+        let coverage = Coverage::of(&on(&["docker0"]), &links);
+        assert_eq!(Places(&coverage.covered).to_string(), "docker0 and its port veth1; eno2, vmbr0, vmbr0.7");
+        assert_eq!(names(&coverage.hooked), ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]);
+        let bridged = Coverage::of(&on(&["vmbr0"]), &links);
+        assert_eq!(names(&bridged.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
+        assert_eq!(names(&bridged.inner), ["docker0"]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::netlink::{Netlink, NetlinkError};
 use super::parse;
 use super::partition_script::is_of_partitions;
 use super::ranges::{Range, RangeEnd, Single, enclosed};
-use super::script::{self, CHAIN, MARK};
+use super::script::{self, CHAIN, MARK, TRANSLATED};
 use super::sets::SetId;
 use super::wire::{Place, Verb, attribute};
 
@@ -60,8 +60,8 @@ pub(super) fn standing(
     let place = place(layout);
     let mut chains = netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
     let mut sets = netlink.list(Verb::GetSet, place, parse::set)?;
-    // Those of partitions come and go, and are compared at each convergence.
-    chains.retain(|chain| !is_of_partitions(&chain.name));
+    // These come and go, and are compared at each convergence.
+    chains.retain(|chain| !is_of_partitions(&chain.name) && chain.name != TRANSLATED);
     sets.retain(|set| !is_of_partitions(&set.name));
     let counters: BTreeSet<String> = netlink
         .list(Verb::GetObject, place, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?

@@ -8,6 +8,7 @@ mod momentary;
 mod pairs;
 mod partitions;
 mod table;
+mod translated;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -58,6 +59,8 @@ pub(super) struct Kernel {
     fast_path: FastPath,
     feeds: Feeds,
     partitions: partitions::Partitions,
+    /// The last script for the chain behind NAT, whether or not the kernel has taken it.
+    translated: String,
 }
 
 /// What passes before any drop, by family.
@@ -128,6 +131,7 @@ impl Kernel {
             fast_path: FastPath::default(),
             feeds: Feeds::default(),
             partitions: partitions::Partitions::default(),
+            translated: String::new(),
         };
         kernel.recall()?;
         kernel.ensure()?;
@@ -169,6 +173,9 @@ impl Kernel {
             settled => settled,
         };
         let tally = settled.map_err(FirewallError::Transaction)?;
+        if changes.iter().any(|change| matches!(change, Change::BlockAtSystem { .. })) {
+            self.follow_translated(now);
+        }
         refused.extend(tally.full);
         Ok(Applied { added: tally.added, renewed: tally.renewed, removed: tally.removed, refused, table })
     }
@@ -199,6 +206,7 @@ impl Kernel {
             refused.extend(self.plan_singles(set, &wanted, now, &mut edits));
         }
         let tally = self.settle_sparing(&edits, &refused, now).map_err(FirewallError::Transaction)?;
+        self.converge_translated(now)?;
         self.converge_fast_path(now);
         refused.extend(tally.full);
         Ok(Drift { refused, added: tally.added, renewed: tally.renewed, removed: tally.removed, table })

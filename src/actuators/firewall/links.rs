@@ -39,6 +39,11 @@ const MASTER: u16 = 10;
 const INFO: u16 = 18;
 /// `IFLA_INFO_KIND`
 const INFO_KIND: u16 = 1;
+/// `IFLA_AF_SPEC`
+const OF_FAMILIES: u16 = 26;
+/// `AF_INET` with `IFLA_INET_CONF`, and `AF_INET6` with `IFLA_INET6_CONF`. The first number in
+/// either is the setting `forwarding`.
+const SETTINGS: [(u16, u16); 2] = [(2, 1), (10, 2)];
 /// `IFLA_GROUP`
 const GROUP: u16 = 27;
 /// `IFLA_EXT_MASK`
@@ -80,6 +85,8 @@ pub(crate) struct Link {
     pub(crate) has_ethernet: bool,
     /// Whether it is a bridge with a tunnel of the cluster's, or the tunnel between the hosts.
     pub(super) is_tunnelled: bool,
+    /// Whether the kernel routes packets on that arrive through it.
+    pub(super) forwards: bool,
 }
 
 /// What a device is for.
@@ -252,7 +259,11 @@ fn link(payload: &[u8]) -> Option<Link> {
         (_, Some(_)) => Kind::Other,
     };
     let lower = attributes.native(LOWER).filter(|_| attributes.native(LOWER_IS_ELSEWHERE).is_none());
+    let forwards = SETTINGS.iter().any(|(family, settings)| {
+        attributes.inside(OF_FAMILIES).inside(*family).native(*settings).is_some_and(|value| value != 0)
+    });
     Some(Link {
+        forwards,
         name: attributes.text(NAME)?.to_owned(),
         number: u32::from_ne_bytes(*head.get(4..)?.first_chunk()?),
         master: attributes.native(MASTER),
@@ -299,6 +310,7 @@ mod tests {
                 kind,
                 has_ethernet: true,
                 is_tunnelled: false,
+                forwards: false,
             }
         };
         let links: Vec<Link> = rows.into_iter().zip(1..).map(link).collect();

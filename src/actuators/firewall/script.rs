@@ -47,8 +47,10 @@ use super::wire::Place;
 
 /// The comment of the table: only a table that carries it is touched.
 pub(super) const MARK: &str = "palisade: blocked addresses";
-/// The one chain.
+/// The chain of all blocks.
 pub(super) const CHAIN: &str = "ingress";
+/// The chain that repeats the blocks at systems behind the host's own NAT.
+pub(super) const TRANSLATED: &str = "translated";
 /// Ports that a rule's comment names; the kernel takes 128 bytes with its end.
 const NAMED_PORTS: usize = 96;
 /// The port of name servers.
@@ -397,6 +399,31 @@ impl Script {
         ));
         for Rule { comment, statement } in rules(layout, repeats) {
             self.line(format_args!("add rule {family} {table} {CHAIN} {statement} comment \"{comment}\""));
+        }
+    }
+
+    /// Makes the chain [`TRANSLATED`] drop what leaves through these bridges; without any, removes it.
+    pub(super) fn translated(&mut self, layout: &Layout, bridges: &[DeviceName]) {
+        let chain = format!("{} {} {TRANSLATED}", layout.family().name(), layout.table().get());
+        for verb in ["add", "flush", "delete"] {
+            self.line(format_args!("{verb} chain {chain}"));
+        }
+        if bridges.is_empty() {
+            return;
+        }
+        let (_, priority) = layout.family().hook();
+        let devices = devices_clause(bridges);
+        self.line(format_args!(
+            "add chain {chain} {{ type filter hook egress{devices} priority {priority}; policy accept; }}"
+        ));
+        let at_systems = ports(&layout.traffic().system_ports);
+        for list in [List::AllowedNets, List::SystemPorts, List::AroundPhones] {
+            let set = SetId::new(list, Family::V4);
+            if let Some(Rule { comment, statement }) =
+                rule(set, ("", "")).or_else(|| rule_at_systems(set, &at_systems))
+            {
+                self.line(format_args!("add rule {chain} {statement} comment \"{comment}\""));
+            }
         }
     }
 

@@ -4,10 +4,12 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use actuators::firewall::{Firewall, suited};
+use actuators::firewall::{Change, Desired, Firewall, suited};
+use log_format::event::Scope;
+use projections::plan::firewall::AtSystem;
 
 use super::world::{MAC, WIRE, World, isolated, nft, on_devices};
-use super::{NOW, block, open, open_with, unblock};
+use super::{HOUR, NOW, block, open, open_with, unblock};
 use crate::support::{output_of, wait_until};
 
 const GUEST_MAC: &str = "02:00:00:00:77:09";
@@ -169,5 +171,48 @@ fn a_routed_guest_is_protected() {
             ip(&format!("neighbour replace {guest} lladdr {GUEST_MAC} dev vps0 nud permanent"));
         }
         check_protection(world, MAC, open());
+    });
+}
+
+/// Puts the guest on a bridge without a way out, to which the host routes.
+fn route_to_inner_bridge(world: &mut World, test: &str) {
+    create_bridge(world, test, &["vps0"]);
+    for key in ["ipv4/ip_forward", "ipv6/conf/all/forwarding"] {
+        std::fs::write(format!("/proc/sys/net/{key}"), "1").unwrap();
+    }
+    for (family, guest) in [("-4", "10.77.0.9"), ("-6", "fd77::9")] {
+        ip(&format!("{family} route add {guest} dev br0"));
+        ip(&format!("neighbour replace {guest} lladdr {GUEST_MAC} dev br0 nud permanent"));
+    }
+}
+
+#[test]
+fn a_guest_behind_an_inner_bridge_and_nat_is_protected() {
+    const TEST: &str = "firewall::guests::a_guest_behind_an_inner_bridge_and_nat_is_protected";
+    isolated(TEST, |world| {
+        route_to_inner_bridge(world, TEST);
+        check_protection(world, MAC, open_with(on_devices(&["br0"])));
+
+        // A block at the guest names its inner address, which no packet on the wire has.
+        nft(&["add", "table", "ip", "nat"]);
+        nft(&["add", "chain", "ip", "nat", "before", "{ type nat hook prerouting priority dstnat; }"]);
+        nft(&["add", "rule", "ip", "nat", "before", "udp", "dport", "5060", "dnat", "to", "10.77.0.9"]);
+        let mut firewall = open();
+        let phone: SocketAddr = "10.77.0.2:6001".parse().unwrap();
+        let outer: SocketAddr = "10.77.0.1:5060".parse().unwrap();
+        let system = "10.77.0.9".parse().unwrap();
+        let at = AtSystem::of(phone.ip(), system, Scope::AroundPhones).unwrap();
+        let around =
+            [Change::Spare { phone, system, lasts: HOUR }, Change::BlockAtSystem { at, lasts: HOUR }];
+        firewall.apply(&around, NOW).unwrap();
+        world.send("10.77.0.2:6002", outer, MAC);
+        wait_until("the guesser is dropped", || super::drops(&mut firewall, "around_phones4") == 1);
+        world.send("10.77.0.2:6001", outer, MAC);
+        wait_until("the phone passes", || received("10.77.0.2") == 3);
+
+        firewall.converge(&Desired::default(), NOW).unwrap();
+        assert!(!nft(&["list", "chains"]).contains("translated"), "without such a block it costs nothing");
+        world.send("10.77.0.2:6002", outer, MAC);
+        wait_until("the released port passes", || received("10.77.0.2") == 4);
     });
 }

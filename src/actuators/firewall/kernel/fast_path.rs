@@ -56,6 +56,8 @@ impl Kernel {
     /// tried again.
     pub(super) fn converge_fast_path(&mut self, now: Timestamp) {
         if !self.layout.wants_fast_path() {
+            // A program that was loaded for an earlier layout leaves its devices with this.
+            self.fast_path = FastPath::default();
             return;
         }
         if !self.fast_path.is_loaded() {

@@ -1,0 +1,70 @@
+//! Blocks at a system that lies behind the host's own NAT, as under Docker. Such a block names the
+//! system's inner address, which a packet has only when it leaves through the system's bridge.
+//!
+//! So a second chain repeats these blocks there, while there are any. Its hook needs Linux 5.16. An
+//! older kernel refuses the chain alone, and the sensor then reports that the block has no effect.
+
+use log_format::time::Timestamp;
+
+use super::super::layout::DeviceName;
+use super::super::ranges::address;
+use super::super::script::{Script, TRANSLATED};
+use super::super::sets::{Family, List, SetId};
+use super::super::wire::Verb;
+use super::super::{FirewallError, inspect, nft, parse};
+use super::Kernel;
+
+impl Kernel {
+    /// Writes the chain if new blocks need it.
+    pub(super) fn follow_translated(&mut self, now: Timestamp) {
+        let bridges = self.translating_bridges(now);
+        if !bridges.is_empty() || !self.translated.is_empty() {
+            self.write_translated(&bridges);
+        }
+    }
+
+    /// Removes a chain that is no longer needed, and restores one that is missing.
+    pub(super) fn converge_translated(&mut self, now: Timestamp) -> Result<(), FirewallError> {
+        let place = inspect::place(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain));
+        let chains = chains.map_err(FirewallError::netlink("read the firewall's table"))?;
+        let held = chains.into_iter().find(|chain| chain.name == TRANSLATED).map(|chain| chain.devices);
+        let bridges = self.translating_bridges(now);
+        let wanted = || bridges.iter().map(DeviceName::get);
+        if held.as_ref().is_none_or(|devices| !devices.iter().map(String::as_str).eq(wanted())) {
+            self.translated.clear();
+        }
+        if held.is_some() || !bridges.is_empty() {
+            self.write_translated(&bridges);
+        }
+        Ok(())
+    }
+
+    /// None while nothing is blocked at a system. The chain does not ask the rules of partitions,
+    /// so it also yields while one of them lets such a source through.
+    fn translating_bridges(&self, now: Timestamp) -> Vec<DeviceName> {
+        if self.coverage.inner.is_empty() {
+            return Vec::new();
+        }
+        let sets = [List::SystemPorts, List::AroundPhones].map(|list| SetId::new(list, Family::V4));
+        let blocks = sets.into_iter().flat_map(|set| self.mirror.singles(set));
+        let live = blocks.filter(|(_, until)| now < *until);
+        let sources = Vec::from_iter(live.map(|(single, _)| address(Family::V4, single.at)));
+        if sources.is_empty() || sources.iter().any(|source| self.partitions.passing.hold(*source)) {
+            return Vec::new();
+        }
+        self.coverage.inner.clone()
+    }
+
+    fn write_translated(&mut self, bridges: &[DeviceName]) {
+        let mut script = Script::new();
+        script.translated(&self.layout, bridges);
+        if self.translated == script.text() {
+            return;
+        }
+        script.text().clone_into(&mut self.translated);
+        if nft::run(script.text()).is_ok() {
+            self.netlink.adopt_change();
+        }
+    }
+}
