@@ -43,6 +43,8 @@ pub(crate) struct Call {
     pub(crate) is_announced: bool,
     /// Whether the last reading has found that its audio bypasses the system.
     pub(crate) is_bypassed: bool,
+    /// For how long its audio has bypassed the system, or could not be counted.
+    pub(crate) unmeasured: Duration,
     /// Whether it is of a capture file that does not show which end is the system.
     pub(crate) is_system_assumed: bool,
 }
@@ -60,6 +62,7 @@ impl Call {
             has_troubled_neighbours: false,
             is_announced: false,
             is_bypassed: false,
+            unmeasured: Duration::ZERO,
             is_system_assumed: false,
         }
     }
@@ -174,6 +177,13 @@ impl Call {
         heard.map(|(own, _)| own.grade.mos(own.worst_harm(), self.round_trip_ms())).reduce(f64::min)
     }
 
+    /// Whether audio was counted for at least half of the time since the answer.
+    fn is_mostly_measured(&self, until: Timestamp) -> bool {
+        let answered = self.legs.iter().filter_map(|leg| leg.answered).min().unwrap_or(until);
+        let ended = self.answered().map(|(_, leg)| leg.ended.map_or(until, |(at, _)| at)).max();
+        2 * self.unmeasured <= ended.unwrap_or(until).since(answered)
+    }
+
     fn state(&self, first: &Leg, failure: Option<&CallFailure>, is_final: bool) -> CallState {
         // A caller who gives up on a phone that never responds, or on an announcement of a refusal,
         // has not simply hung up.
@@ -221,19 +231,14 @@ impl Call {
             streams().filter(move |stream| enough <= stream.packets).filter_map(figure)
         };
         let (blame, finding) = blame::find(self).unzip();
-        let code = finding.as_ref().map(|own| &own.code);
-        let one_way = matches!(
-            code,
-            Some(
-                CallFindingCode::PeerSilent
-                    | CallFindingCode::ServerSilent
-                    | CallFindingCode::NoneLeaves
-                    | CallFindingCode::Misdirected
-                    | CallFindingCode::Unheard
-            )
-        );
-        // Such a call is no conversation, however well its one direction sounds.
-        let mos = if one_way || code == Some(&CallFindingCode::NoAudio) { Some(1.0) } else { self.mos() };
+        let one_way = finding.as_ref().is_some_and(|own| is_one_way(&own.code));
+        let mos = match &finding {
+            // Such a call is no conversation, however well its one direction sounds.
+            Some(own) if one_way || own.code == CallFindingCode::NoAudio => Some(1.0),
+            Some(_) => self.mos(),
+            // The good beginning of streams that have stopped says nothing about the rest.
+            None => self.mos().filter(|_| self.is_mostly_measured(until)),
+        };
         let carrier = self.legs.iter().filter(|leg| !leg.is_phone).max_by_key(|leg| leg.answered.is_some());
         let is_ringing = state == CallState::Ringing;
         let mut record = CallRecord {
@@ -262,6 +267,17 @@ impl Call {
         record.detail = sentences::of_call(&record);
         record
     }
+}
+
+const fn is_one_way(code: &CallFindingCode) -> bool {
+    matches!(
+        code,
+        CallFindingCode::PeerSilent
+            | CallFindingCode::ServerSilent
+            | CallFindingCode::NoneLeaves
+            | CallFindingCode::Misdirected
+            | CallFindingCode::Unheard
+    )
 }
 
 /// A caller's host is what he has typed, and so is a callee's if a proxy has passed it on.

@@ -3,9 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_types::compute::{Blame, CallFilter, CallRecord, CallState, PeerSide, QualityPoint, TracedMessage};
+use api_types::compute::{
+    AudioState, Blame, CallFilter, CallLeg, CallRecord, CallState, PeerSide, QualityPoint, TracedMessage,
+};
 use log_format::time::Timestamp;
 
+use crate::rating::STRETCH;
+use crate::timeline::MIN_PACKETS;
 use crate::{failure, micros};
 
 /// The digits of an id that are the milliseconds since 1970, and all its digits.
@@ -44,8 +48,7 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
     for (position, leg) in call.legs.iter().enumerate() {
         let (is_bad, mos) = peers.entry((leg.side.clone(), leg.address.as_str())).or_default();
         *is_bad |= culprit.is_some_and(|found| found.leg == position);
-        let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets);
-        *mos = [*mos, arrived.map(|stream| stream.mos), call.mos.filter(|_| *is_bad)]
+        *mos = [*mos, call.mos.and(arriving_mos(leg)), call.mos.filter(|_| *is_bad)]
             .into_iter()
             .flatten()
             .reduce(f64::min);
@@ -53,6 +56,16 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
     let peers =
         peers.into_iter().map(|((side, address), (is_bad, mos))| (Some(side), address, point(is_bad, mos)));
     [(None, "", point(call.blame.is_some(), call.mos))].into_iter().chain(peers).collect()
+}
+
+/// How the audio of a leg's peer has sounded; `None` if little has come, or it has stopped.
+fn arriving_mos(leg: &CallLeg) -> Option<f64> {
+    let has_stopped = leg.timeline.iter().any(|own| {
+        let seconds = u64::from(own.until_second.saturating_sub(own.from_second));
+        own.inbound && own.state == AudioState::Missing && STRETCH.as_secs() <= seconds
+    });
+    let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets)?;
+    (!has_stopped && MIN_PACKETS <= u64::from(arrived.packets)).then_some(arrived.mos)
 }
 
 /// A first record has no keys that its last one could lack, and counts in no figure.

@@ -26,9 +26,11 @@ const fn kind(head: &ReportHead) -> u32 {
 /// What a peer says about the time since its last report.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Report {
-    /// Whether any of the system's audio has reached it.
-    pub(crate) hears: bool,
-    /// The loss in percent and the jitter in milliseconds, unless they are encrypted.
+    /// Whether any of the system's audio has reached it. `None` without a report block: some
+    /// gateways never send one, however well they hear.
+    pub(crate) hears: Option<bool>,
+    /// The loss in percent and the jitter in milliseconds, unless they are encrypted, or are
+    /// about a stream that has stopped.
     pub(crate) figures: Option<(f64, f64)>,
     /// All packets that it has sent so far, if it says so.
     pub(crate) packets: Option<u32>,
@@ -66,16 +68,23 @@ impl Reports {
         }
         self.last_received = head.at;
         let (is_sender, has_block) = (kind(head) == SENDER_REPORT, head.words[0] >> 24 & 0x1f != 0);
-        let mut report =
-            Report { hears: has_block, figures: None, packets: is_sender.then_some(head.words[5]) };
+        let mut report = Report {
+            hears: has_block.then_some(true),
+            figures: None,
+            packets: is_sender.then_some(head.words[5]),
+        };
         if let Some(&[ssrc, loss, highest, jitter, echo, waited, ..]) =
             head.words.get(if is_sender { 7.. } else { 2.. })
             && let Some((_, rate)) = sent.filter(|(own, _)| has_block && *own == ssrc)
         {
-            report.hears = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
-            let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
-            report.figures = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
-            self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
+            let has_advanced = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
+            report.hears = Some(has_advanced);
+            // Without a new packet, a peer repeats its last figures or makes some up.
+            if has_advanced {
+                let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
+                report.figures = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
+                self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
+            }
             let left = self.awaited.iter().find(|(time, _)| *time == echo && echo != 0);
             let trip =
                 left.map(|(_, at)| head.at.saturating_sub(at + u64::from(waited) * 1_000_000 / 65_536));

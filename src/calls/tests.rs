@@ -261,6 +261,52 @@ fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
     );
 }
 
+/// A clean leg whose peer reports four times. Each report may have a block, with the lost
+/// 256ths and the highest sequence number.
+fn reported(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
+    let mut wire = Wire::default();
+    for (number, block) in (1..).zip(blocks) {
+        let words = match block {
+            Some((lost, highest)) => vec![0x81c9_0007_u32, 0x201, 0x102, lost << 24, highest, 0, 0, 0],
+            None => vec![0x80c8_0006, 0x201, 7, 0, 0, 0, 0],
+        };
+        let bytes = words.into_iter().flat_map(u32::to_be_bytes).collect();
+        wire.0.push((number * 4_500, end(PHONE, 4_005), end(SYSTEM, 4_005), bytes));
+    }
+    wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0)
+}
+
+#[test]
+fn a_missing_report_block_is_no_measurement_while_one_that_stands_still_is() {
+    for blocks in [[None; 4], [Some((0, 200)), None, None, Some((0, 900))]] {
+        let call = reported(blocks);
+        assert_eq!((call.one_way, call.mos, call.blame), (false, Some(4.41), None), "{blocks:?}");
+    }
+    assert_eq!(reported([None; 4]).legs[0].reported_loss_percent, None);
+    let deaf = reported([Some((0, 200)), Some((255, 200)), Some((255, 200)), Some((255, 200))]);
+    assert!(deaf.one_way && deaf.detail.contains("none reached it"), "{}", deaf.detail);
+    assert_eq!(deaf.legs[0].reported_loss_percent, Some(0.0), "figures without a new packet are none");
+}
+
+#[test]
+fn streams_that_stop_early_give_a_call_no_quality() {
+    let four_seconds: Fate = |number| (number < 200).then_some((0, 0));
+    let sixteen_seconds: Fate = |number| (number < 800).then_some((0, 0));
+    for (fate, until, mos) in [(four_seconds, 4_100, None), (sixteen_seconds, 16_100, Some(4.41))] {
+        let mut wire = Wire::default();
+        let direct = "\r\nv=0\r\nc=IN IP4 10.0.0.9\r\nm=audio 7000 RTP/AVP 0\r\n";
+        let invite = String::from_utf8(message("INVITE", "1 INVITE", PHONE, direct)).unwrap();
+        let invite = invite.replace("tag=1", "tag=2").replace("7@a>", "7@a>;tag=1");
+        wire.0.push((until, end(SYSTEM, 5060), end(PHONE, 5060), invite.into()));
+        let call = wire.leg(PHONE, "sendrecv", [fate; 2]).calls().remove(0);
+        assert_eq!((call.mos, &call.blame), (mos, &None), "{call:?}");
+        assert!(index::shares(&call).iter().all(|(.., point)| point.mos == mos));
+    }
+    let call = bridged("sendrecv", [four_seconds; 2], [four_seconds; 2]);
+    let of_peers = index::shares(&call).into_iter().filter(|(side, ..)| side.is_some());
+    assert_eq!(Vec::from_iter(of_peers.map(|(.., point)| point.mos)), [None, None], "{call:?}");
+}
+
 #[test]
 fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
     // A proxy keeps the Call-ID, and Asterisk does not.

@@ -212,6 +212,7 @@ impl Timeline {
     }
 
     fn take_report(&mut self, Report { hears, figures, .. }: Report, now: Timestamp) {
+        let Some(hears) = hears else { return };
         let last = self.reported.replace((now, self.packets));
         let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
         let (from, packets) = last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));

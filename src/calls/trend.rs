@@ -7,7 +7,7 @@ use api_types::compute::{Blame, CallRecord, PeerSide, QualityPoint, QualitySerie
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
 
-use crate::index;
+use crate::{Search, index, micros};
 
 /// So many bad calls among the last six begin a fault, and so many good ones in a row end it.
 const CALLS: u32 = 3;
@@ -79,6 +79,29 @@ impl Trend {
             match recent.parts.back_mut().filter(|(at, _)| now.since(*at) < PART) {
                 Some((_, sum)) => sum.add(&point),
                 None => recent.parts.push_back((now, point)),
+            }
+        }
+    }
+
+    /// Reads the last hour of a system's stored calls, for [`Trend::catch_up`].
+    pub fn stored(search: &Search, now: Timestamp) -> Vec<QualitySeries> {
+        search.quality(micros(now.before(HOUR)), PART.as_secs() * 1_000_000)
+    }
+
+    /// Takes over the stored figures that have more calls than were counted here: those of a former
+    /// host, or from before a restart.
+    pub fn catch_up(&mut self, stored: Vec<QualitySeries>, now: Timestamp) {
+        for series in stored {
+            let calls = series.total().calls;
+            let key = (series.side, series.address);
+            if MAX_PEERS <= self.0.len() && !self.0.contains_key(&key) {
+                continue;
+            }
+            let parts = &mut self.0.entry(key).or_default().parts;
+            let counted = parts.iter().filter(|(at, _)| now.since(*at) < HOUR).map(|(_, part)| part.calls);
+            if counted.sum::<u32>() < calls {
+                let timed = |point: QualityPoint| Some((Timestamp::parse(&point.at.0)?, point));
+                *parts = series.points.into_iter().filter_map(timed).collect();
             }
         }
     }

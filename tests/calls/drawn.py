@@ -72,7 +72,9 @@ class Scene:
         chance, ticks = self.chance, range(self.onset * RATE, LONGEST * RATE)
         lost = losses(chance, LONGEST, chance.uniform(8, 30), chance.randint(3, 12) if self.fault == "bursts" else 1) & set(ticks)
         most = chance.uniform(0.12, 0.2)
-        voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(unheard=lost), "deaf": Voice(unheard=ticks),
+        voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(unheard=lost),
+                  # It hears its first second: a peer that never sends a report block gives no evidence.
+                  "deaf": Voice(unheard=range(max(ticks.start, RATE), ticks.stop)),
                   "jitter": Voice(delays=[chance.uniform(0, most) * (tick in ticks) for tick in range(ticks.stop)]),
                   "gap": Voice(lost=range(LATE * RATE, chance.randint(LATE + 2, LATE + 8) * RATE))}
         self.victim.voice = voices.get(self.fault, self.victim.voice)

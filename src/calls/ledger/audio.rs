@@ -179,6 +179,10 @@ fn listen(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
         ));
     let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
     call.is_bypassed = is_anchored == Some(false);
+    if (call.is_bypassed || !is_whole) && call.legs.iter().all(|leg| !leg.hearing.arriving.has_flowed) {
+        let talked = expected.iter().filter(|(_, silence)| silence.is_some());
+        call.unmeasured += talked.map(|((from, until), _)| until.since(*from)).max().unwrap_or_default();
+    }
     for ((place, leg), (span, silence)) in call.legs.iter_mut().enumerate().zip(expected) {
         // A leg that is alone may get its own audio back, or a prompt, and then just be listened to.
         let sources = || talking.iter().filter(|(other, ..)| *other != place || talking.len() == 1);

@@ -9,7 +9,7 @@ use log_format::event::CallRetention;
 use log_format::ids::HostId;
 
 use super::*;
-use crate::{Folder, Harvest, Lack, Search, Store};
+use crate::{Folder, Harvest, Lack, Search, Store, Trend};
 
 const DAY: u64 = 86_400_000;
 
@@ -42,6 +42,24 @@ fn all() -> CallFilter {
 
 fn refused() -> Harvest {
     ledger_after("INVITE", &["401", "404"]).harvest(at(60_000))
+}
+
+#[test]
+fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
+    let (_scratch, mut store) = Scratch::new("hour");
+    let mut harvest = refused();
+    harvest.ended.push(bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
+    store.add(&folder("acme"), &harvest, at(60_000)).unwrap();
+    let mut trend = Trend::default();
+    let figures = |trend: &mut Trend, millis| {
+        trend.catch_up(Trend::stored(&search(&store, "acme", millis), at(millis)), at(millis));
+        let whole = trend.last_hour(at(millis)).into_iter().find(|series| series.side.is_none());
+        whole.map(|series| series.total()).map(|total| [total.calls, total.failed, total.bad])
+    };
+    assert_eq!(figures(&mut trend, 120_000), Some([2, 1, 1]));
+    trend.add(&refused().ended[0], at(130_000));
+    assert_eq!(figures(&mut trend, 140_000), Some([3, 2, 1]), "no call counts twice, and none is lost");
+    assert_eq!(figures(&mut Trend::default(), 3_700_000), None);
 }
 
 #[test]

@@ -77,6 +77,8 @@ pub(crate) struct Recording {
     terms: Terms,
     pub(crate) ledger: Ledger,
     pub(crate) trend: Trend,
+    /// The revision of its stored calls that the trend has counted.
+    counted_revision: u64,
     tolls: Tolls,
     skipped: u64,
 }
@@ -194,6 +196,7 @@ impl CallRecords {
         let (mut store, now) = (self.store(), step.now);
         let (harvests, left) = self.recordings().follow(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
+        let behind = self.recordings().behind(store);
         for (folder, harvest, mut skipped) in harvests {
             let records = harvest.of_calls.len() + harvest.of_accounts.len() + harvest.ended.len();
             let written = store
@@ -203,6 +206,15 @@ impl CallRecords {
             outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
         }
         left.iter().for_each(|folder| store.seal(folder));
+        for (system, terms) in behind {
+            let stored = Trend::stored(&Search::new(store, &terms.folder, terms.retention, now), now);
+            if let Some(own) = self.recordings().systems.get_mut(&system) {
+                own.trend.catch_up(stored, now);
+            }
+        }
+        for own in self.recordings().systems.values_mut() {
+            own.counted_revision = store.revision(&own.terms.folder);
+        }
         outcome
     }
 }
@@ -216,6 +228,14 @@ fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mu
 }
 
 impl Recordings {
+    /// The systems whose stored calls have changed by other means than their own recording, such as
+    /// a handover from a former host.
+    fn behind(&self, store: &Store) -> Vec<(RecordedSystem, Terms)> {
+        let is_behind = |own: &Recording| own.counted_revision != store.revision(&own.terms.folder);
+        let behind = self.systems.iter().filter(|(_, own)| own.terms.keeps_calls() && is_behind(own));
+        behind.map(|(system, own)| (*system, own.terms.clone())).collect()
+    }
+
     /// Returns what is to be written, and the folders of the systems that have left.
     fn follow(
         &mut self,
@@ -240,6 +260,7 @@ impl Recordings {
                 terms,
                 ledger: Ledger::default(),
                 trend: Trend::default(),
+                counted_revision: 0,
                 tolls: Tolls::default(),
                 skipped: 0,
             });
