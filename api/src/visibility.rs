@@ -217,6 +217,7 @@ impl Viewer<'_> {
             | MailEvent::AlertSilenced(_)
             | MailEvent::AlertDismissed(_)
             | MailEvent::Tested(_)
+            | MailEvent::TestRefused(_)
             | MailEvent::WebhookTested(_)
             | MailEvent::Retried(_) => false,
         }

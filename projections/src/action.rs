@@ -153,7 +153,9 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::UpdateDefined => return None,
         Kind::PartitionTollsSet => ("partition.tolls", &[("partition", "partition")]),
         Kind::CallsRead => ("calls.read", &[("system", "system")]),
-        Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested => return None,
+        Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested | Kind::MailTestRefused => {
+            return None;
+        }
         Kind::OutageEnded | Kind::RepositoryLocated | Kind::PublicAddressesFound | Kind::WebhookTested => {
             return None;
         }

@@ -14,6 +14,8 @@ const ID_BYTES: usize = 5;
 const MAX_EVENT_BYTES: usize = 48_000;
 /// How long the alert about toll fraud outlasts the calls, unless a person dismisses it.
 pub(crate) const FRAUD_LASTS: Duration = Duration::from_secs(86_400);
+/// The remedy of the alerts about self-tests, which tells them from those that a sensor causes.
+pub(crate) const TEST_AGAIN: &str = "`palisade selftest` tests again";
 /// The patience for a matter of set-up, which is a setting of the host.
 const SET_UP: Option<u64> = None;
 

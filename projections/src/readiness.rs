@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Compute, FailoverHold, Follows, Need, Survival, Vps};
+use crate::decide::{Channel, Compute, FailoverHold, Follows, Need, Survival, Vps};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
@@ -184,6 +184,8 @@ pub struct AlertReach {
     pub has_webhook: bool,
     /// When it last took a message, unless one has failed since.
     pub webhook_accepted_at: Option<Timestamp>,
+    /// The messages that wait because the mail server or the webhook takes none.
+    pub waiting: usize,
 }
 
 impl AlertReach {
@@ -196,6 +198,7 @@ impl AlertReach {
             accepted_at: mail.proven_at(),
             has_webhook: !views.settings.current().webhook.is_empty(),
             webhook_accepted_at: mail.webhook_proven_at(),
+            waiting: Channel::ALL.iter().map(|channel| mail.outbox.queue(*channel).held_up()).sum(),
         }
     }
 

@@ -231,6 +231,7 @@ impl<'a> Subjects<'a> {
             E::AlertsRaised(event) => self.alerts(&event.alerts),
             E::AlertsEnded(event) => self.alerts(&event.alerts),
             E::ServerSet(_) | E::NotificationsSet(_) | E::Tested(_) | E::WebhookTested(_) => self,
+            E::TestRefused(_) => self,
             E::Queued(_) | E::Claimed(_) | E::Sent(_) | E::Failed(_) | E::Deferred(_) | E::Retried(_) => self,
             E::AlertSilenced(_) | E::AlertDismissed(_) => self,
         }

@@ -214,6 +214,7 @@ impl Undo {
             | Kind::MessageDeferred
             | Kind::AlertDismissed
             | Kind::MailTested
+            | Kind::MailTestRefused
             | Kind::WebhookTested
             | Kind::LicenseApplied
             | Kind::LicenseRemoved

@@ -13,6 +13,7 @@ mod charge;
 pub(crate) mod coverage;
 mod credentials;
 mod delayed_checks;
+pub(crate) mod effects;
 mod guest_reports;
 mod neighbours;
 mod other_traffic;
@@ -74,6 +75,7 @@ use crate::timeline::Timeline;
 use crate::transaction::{Path, Transactions};
 use blocked::{BlockedSources, FirstCheck};
 use delayed_checks::DelayedCheck;
+use effects::Effects;
 use guest_reports::TlsClients;
 use neighbours::Neighbours;
 use servers::Suspicion;
@@ -127,6 +129,7 @@ pub struct Engine {
     visibility: Visibility,
     reports: Reports,
     blocked: BlockedSources,
+    effects: Effects,
     /// Checks that wait until the grace time of a source is over, soonest first.
     checks: VecDeque<DelayedCheck>,
     waiting: Waiting,
@@ -234,6 +237,7 @@ impl Engine {
             visibility: Visibility::new(key),
             reports: Reports::new(key),
             blocked: BlockedSources::new(key),
+            effects: Effects::new(key),
             checks: VecDeque::new(),
             waiting: Waiting::default(),
             silence: Silence::default(),
@@ -345,6 +349,7 @@ impl Engine {
         let now = self.timeline.at(at);
         self.run_due_checks(now, findings);
         self.check_suspicions(now, findings);
+        self.confirm_effects(now);
         self.run_neighbours(now, findings, |engine, findings| engine.run_due_checks(now, findings));
     }
 
@@ -369,14 +374,19 @@ impl Engine {
         seen: Seen,
         findings: &mut Vec<Finding>,
     ) -> bool {
-        match self.blocked.check(source, seen.now, || self.setting.policy.partitions.lets_through(source, to))
-        {
+        let passes =
+            || self.setting.policy.partitions.lets_through(source, to) || self.effects.is_reached(to);
+        match self.blocked.check(source, seen.now, passes) {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {
                 self.mark_unblocked(source);
                 false
             }
-            FirstCheck::Blocked => true,
+            FirstCheck::Blocked => {
+                // The sensor skips a source from its verdict on, a moment before the kernel drops it.
+                self.effects.count_request(source);
+                true
+            }
             FirstCheck::StillSending(verdict) => {
                 self.statistics.attacks += 1;
                 findings.push(Finding::Attack(Verdict { packet: seen.packet, at: seen.at, ..*verdict }));
@@ -567,6 +577,7 @@ impl Engine {
                     self.note_bye(&sighting);
                 }
                 if is_to_sip {
+                    self.effects.count_request(datagram.source);
                     self.request(&sighting, kind_of(method), findings);
                 }
             }
@@ -576,6 +587,9 @@ impl Engine {
                 }
                 if is_from_sip && status >= 200 {
                     let sighting = sighting(datagram.path_back(), datagram.destination_port);
+                    if self.effects.may_be_blocked(datagram.destination) {
+                        self.check_effect(&sighting, status, origin);
+                    }
                     self.answer(&sighting, status, findings);
                 } else if !is_from_sip && origin == Origin::Datagram {
                     self.cover_datagram(datagram, seen);

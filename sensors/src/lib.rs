@@ -54,6 +54,7 @@ pub use detect::deltas::Rejection;
 pub use duplicates::Duplicates;
 pub use engine::Engine;
 pub use engine::coverage::{Coverage, Vicinity};
+pub use engine::effects::{BlockNews, Reach};
 pub use frame::{Frame, LinkType};
 pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};

@@ -100,6 +100,9 @@ pub struct Policy {
     pub never: Vec<IpAddr>,
     /// Allowlisted networks: attacks are reported without a sanction.
     pub allowed: Vec<IpNet>,
+    /// The cluster's allowlist. Its sources may be carriers, and are answered although a sensor
+    /// has blocked them. Sanctions against them are left to the leader to refuse.
+    pub allowlist: Vec<IpNet>,
     /// Sources that partitions let through to their own systems. Those that they allow count as
     /// allowlisted there.
     pub partitions: crate::partitions::PartitionPasses,
@@ -249,6 +252,7 @@ impl Default for Policy {
             decoys: Vec::new(),
             canary_users: Vec::new(),
             protected: Vec::new(),
+            allowlist: Vec::new(),
             partners: Vec::new(),
             no_partners: Vec::new(),
             followed: Vec::new(),

@@ -10,6 +10,7 @@ mod carriers;
 mod connections;
 mod habits;
 mod ids;
+mod incoming;
 mod judge;
 mod offices;
 mod phones;

@@ -131,7 +131,16 @@ impl Facts {
         self.hosts()
             .iter()
             .filter(|host| is_heard(host) && host.firewall.mode == FirewallMode::Enforcing)
+            .filter(|host| !self.is_bypassed(host))
             .count()
+    }
+
+    /// Whether a host holds the blocks, and a sensor or a test has seen them fail all the same.
+    fn is_bypassed(&self, host: &ClusterHost) -> bool {
+        let is_proof = |alert: &ClusterAlert| {
+            alert.kind == "unprotected" && alert.host.as_ref().is_some_and(|own| own.name == host.name)
+        };
+        is_heard(host) && host.firewall.mode == FirewallMode::Enforcing && self.alerts.iter().any(is_proof)
     }
 
     fn json(&self) -> Result<Status<'_>, Failure> {
@@ -201,13 +210,14 @@ impl Facts {
         let (all, dropping) = (protecting().count(), self.dropping());
         let silent = protecting().filter(|host| !is_heard(host)).count();
         let hosts = counted(all as u64, "host", "hosts");
-        match (dropping, silent) {
-            (0, 0) => "Nothing is dropped: no host enforces the blocks.".to_owned(),
-            (_, 0) => format!("Blocked addresses are dropped on {dropping} of {hosts}."),
-            _ => {
-                format!("Blocked addresses are dropped on {dropping} of {hosts}; of {silent} it is unknown.")
-            }
+        let bypassed = protecting().filter(|host| self.is_bypassed(host)).count();
+        if dropping + silent + bypassed == 0 {
+            return "Nothing is dropped: no host enforces the blocks.".to_owned();
         }
+        let mut parts = vec![format!("Blocked addresses are dropped on {dropping} of {hosts}")];
+        parts.extend((0 < bypassed).then(|| format!("on {bypassed} a telephone system still answers them")));
+        parts.extend((0 < silent).then(|| format!("of {silent} it is unknown")));
+        parts.join("; ") + "."
     }
 
     /// The servers by state, with their phones and calls.
@@ -357,6 +367,19 @@ mod tests {
                 "Backups    1 of 2 servers in an active job; last run 2026-01-02 02:30:00 UTC: completed",
                 "Space      8 GiB free of 16 GiB; least on host2: 25 %"
             ]
+        );
+    }
+
+    #[test]
+    fn a_host_whose_blocks_have_no_effect_does_not_count_as_dropping() {
+        let mut facts = facts(1);
+        let alert = |kind| from_value(json!({ "kind": kind, "host": { "name": "host1" } })).unwrap();
+        facts.alerts.push(alert("untested"));
+        assert_eq!(facts.headline(), "Blocked addresses are dropped on 1 of 1 host.");
+        facts.alerts.push(alert("unprotected"));
+        assert_eq!(
+            facts.headline(),
+            "Blocked addresses are dropped on 0 of 1 host; on 1 a telephone system still answers them."
         );
     }
 

@@ -10,7 +10,7 @@ use warp::reply::Response;
 
 use super::call::{Call, PathValues};
 use super::consistency::LOG_INDEX;
-use super::route::{Audit, Route};
+use super::route::{Audit, Route, Unsuccessful};
 use super::{merging, session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
@@ -63,8 +63,10 @@ async fn answer(
         Ok(call) => (route.handler)(call).await,
         Err(error) => Err(error),
     };
-    let (status, code) =
-        answer.as_ref().map_or_else(|error| (error.status(), error.code()), |answer| (answer.status(), ""));
+    let (status, code) = match &answer {
+        Ok(answer) => (answer.status(), answer.extensions().get::<Unsuccessful>().map_or("", |own| own.0)),
+        Err(error) => (error.status(), error.code()),
+    };
     trace(route, request_id.as_str(), name.as_deref(), &note, code);
     let is_noted = match status {
         // Clients repeat these, and the change may yet take effect with an entry of its own.

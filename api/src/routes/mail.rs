@@ -5,7 +5,8 @@ use api_types::cluster::{
 };
 use http::StatusCode;
 use log_format::event::{
-    Encryption, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTested, OauthProvider, Privilege,
+    Encryption, Feature, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTestRefused, MailTested,
+    OauthProvider, Privilege,
 };
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
 use projections::mail_secret::GoogleSecret;
@@ -14,7 +15,7 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
-use super::route::{Audit, Route};
+use super::route::{Audit, Route, Unsuccessful};
 use super::users::present;
 use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
@@ -162,11 +163,14 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let own = call.own_user().ok().map(|user| user.profile.email);
     let to = to.or(own).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
     check_address("to", &to)?;
-    let (tested, app) = (MailTested { server: server.host.clone() }, call.app.clone());
+    let name = server.host.clone();
+    let app = call.app.clone();
     let trial = app.ports.post.try_mail(server, to.clone(), letter).await;
     if trial.error.is_none() && app.ports.reads.views().compute.knows_defaults() {
         // The mail has left, whether or not the log hears of it.
-        drop(proofs::report(&app, CommandBody::mail(tested)).await);
+        drop(proofs::report(&app, CommandBody::mail(MailTested { server: name })).await);
+    } else if trial.error.is_some() && Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
+        drop(proofs::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);
     }
     delivery_test_response(&to, &call.app.host_name, trial)
 }
@@ -189,7 +193,11 @@ fn delivery_test_response(
 ) -> Result<Response, ApiError> {
     let answer =
         Trial { accepted: error.is_none(), to: to.to_owned(), host: host.to_owned(), error, dialogue };
-    respond::json(StatusCode::OK, &answer)
+    let mut response = respond::json(StatusCode::OK, &answer)?;
+    if !answer.accepted {
+        response.extensions_mut().insert(Unsuccessful("not_delivered"));
+    }
+    Ok(response)
 }
 
 fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, String> {

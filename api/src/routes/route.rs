@@ -24,6 +24,11 @@ pub(crate) enum Audit {
     Event,
 }
 
+/// Marks an answer that reports a failure although its status is 200, with the code that the audit
+/// log gives that failure.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Unsuccessful(pub(crate) &'static str);
+
 /// An endpoint.
 #[derive(Debug)]
 pub(crate) struct Route {

@@ -121,6 +121,8 @@ pub struct AlertReadiness {
     pub has_webhook: bool,
     /// When the webhook last took a message; null if it never did, or one has failed since.
     pub webhook_accepted_at: Option<Time>,
+    /// The messages that wait because the mail server or the webhook takes none.
+    pub waiting: usize,
 }
 
 /// One reason why the answer is not "yes".

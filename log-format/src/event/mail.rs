@@ -267,6 +267,19 @@ impl MailTested {
     }
 }
 
+/// A mail server that had accepted mails has not accepted a test mail.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailTestRefused {
+    /// The mail server's host name or IP address.
+    pub server: String,
+}
+
+impl MailTestRefused {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        out.string("server", &self.server);
+    }
+}
+
 /// A test of the webhook has had another result than the log knew.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookTested {

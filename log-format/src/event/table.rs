@@ -380,6 +380,8 @@ events! {
         0x0a10 Tested(MailTested), schema 1, Control, level 16;
         /// The webhook has taken a test message, or has failed to.
         0x0a11 WebhookTested(WebhookTested), schema 1, Control, level 17;
+        /// The mail server has not accepted a test mail.
+        0x0a12 TestRefused(MailTestRefused), schema 1, Control, level 18;
     }
     /// The cluster's licence.
     License(LicenseEvent) in Box {

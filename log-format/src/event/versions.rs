@@ -52,6 +52,8 @@ pub enum Feature {
     BlocksAtSystems,
     /// Accounts that keep failing, and a sensor's full list of phones, are mailed.
     MailsAboutPhones,
+    /// The log records that a test mail was refused.
+    RefusedTestMails,
     /// The log records how many phones are back after a task.
     PhonesBack,
     /// The cluster has defaults for copies, failover and backups, and chooses hosts for servers.
@@ -140,6 +142,7 @@ impl Feature {
             | Self::CpuModels => 17,
             Self::NewerDataWins
             | Self::RetentionByTime
+            | Self::RefusedTestMails
             | Self::WholeState
             | Self::WholeUndo
             | Self::ReservedRoom

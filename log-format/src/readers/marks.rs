@@ -205,6 +205,7 @@ const FOR_VIEWERS: &[&str] = &[
     "MailServer.from",
     "MailServer.host",
     "MailServer.user",
+    "MailTestRefused.server",
     "MailTested.server",
     "MissingPrerequisite.remedy",
     "MissingPrerequisite.what",

@@ -41,19 +41,36 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
         let text = "a change of countries is on trial";
         about.alert(AlertKind::CountriesOnTrial, text, "`palisade settings confirm` keeps it")
     });
-    let failed: usize =
-        Channel::ALL.iter().map(|channel| views.mail.outbox.queue(*channel).failed().len()).sum();
-    let unsent = (0 < failed).then(|| {
-        let text = format!("{failed} message{} could not be sent", if failed == 1 { "" } else { "s" });
-        about.alert(AlertKind::MessagesFailed, &text, "`palisade mail queue` says why")
-    });
     let feeds = views.feeds.iter().filter_map(|(name, found)| feed(name, found, now));
-    [watching, trial, unsent, license(views, now)]
+    [watching, trial, unsent(views), license(views, now)]
         .into_iter()
         .flatten()
         .chain(feeds)
         .chain(views.mail.alerts.rationed(now).map(|customer| rationed(customer)))
         .collect()
+}
+
+/// The messages that wait for a server which takes none, and those that were given up.
+fn unsent(views: &ReadModels) -> Option<Alert> {
+    let mut troubles = Vec::new();
+    let mut failed = 0;
+    for channel in Channel::ALL {
+        let queue = views.mail.outbox.queue(channel);
+        failed += queue.failed().len();
+        let trouble = match channel {
+            Channel::Mail => "mails wait, since the mail server takes none",
+            Channel::Webhook => "messages wait, since the webhook takes none",
+        };
+        if queue.held_up() != 0 {
+            troubles.push(trouble.to_owned());
+        }
+    }
+    if 0 < failed {
+        troubles.push(format!("{failed} message{} could not be sent", if failed == 1 { "" } else { "s" }));
+    }
+    let remedy = "`palisade mail queue` says why";
+    (!troubles.is_empty())
+        .then(|| About::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy))
 }
 
 fn rationed(customer: &str) -> Alert {

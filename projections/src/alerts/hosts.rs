@@ -1,6 +1,7 @@
 //! The troubles of hosts: those that do not answer, and what the others report of themselves.
 
 use super::{About, AlertKind, Findings, with_servers};
+use crate::alert_kinds::TEST_AGAIN;
 use crate::decide::{HostState, Vps};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
 use crate::read::moment;
@@ -41,7 +42,11 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
             [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
         let protects = !shown.views.hosts.is_witness(host.id);
         let troubles = troubles.into_iter().flatten().filter(|_| protects);
-        findings.found.extend(troubles.chain(tests(&about, host, shown.now)));
+        // A sensor's alert about the same host has the same id, and says more.
+        let is_noticed = |alert: &Alert| {
+            noticed.iter().any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
+        };
+        findings.found.extend(troubles.chain(tests(&about, host, shown.now).filter(|own| !is_noticed(own))));
         findings.found.extend(engines(shown, &about, host.id));
         disk(&about, status, findings);
     }
@@ -202,10 +207,6 @@ fn tests(about: &About, host: &HostView, now: Timestamp) -> impl Iterator<Item =
     }
     let groups = [(AlertKind::Unprotected, unprotected), (AlertKind::Untested, untested)];
     groups.into_iter().filter(|(_, troubles)| !troubles.is_empty()).map(|(kind, troubles)| {
-        about.alert(
-            kind,
-            &format!("{}: {}", about.name(), troubles.join(", ")),
-            "`palisade selftest` tests again",
-        )
+        about.alert(kind, &format!("{}: {}", about.name(), troubles.join(", ")), TEST_AGAIN)
     })
 }

@@ -236,9 +236,12 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
 /// The troubles of the background tasks of the host that runs them.
 pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec<Alert> {
     let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
-    // Feeds and countries have alerts of their own, and a single host has none that could test it.
-    let is_told =
-        |task| matches!(task, "geoip" | "feed_downloads") || (task == "selftest" && cluster.hosts.len() == 1);
+    // Feeds, countries and the outbox have alerts of their own, and a single host has none that could
+    // test it.
+    let is_told = |task| {
+        matches!(task, "geoip" | "feed_downloads" | "mail" | "webhook")
+            || (task == "selftest" && cluster.hosts.len() == 1)
+    };
     let failing = tasks.iter().filter(|task| !is_told(task.name));
     let failing = failing.map(|task| format!("task {}: {}", task.name, task.problem));
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());

@@ -85,9 +85,11 @@ impl PhoneFacts {
         // A blocked phone gets no response either, and a system passes its carrier's refusals on.
         let is_deaf = responses.failure().is_some() && !is_blocked;
         let refuses_phones = is_deaf || registrations.failure().is_some();
-        let fails_calls = calls.failure().is_some()
-            && carriers.failure().or(trunks.failure()).is_none()
-            && offices.failure().is_none();
+        let has_other_cause =
+            carriers.failure().or(trunks.failure()).is_some() || offices.failure().is_some();
+        // No other trouble makes a system turn its carrier away.
+        let fails_calls =
+            calls.failure().is_some_and(|status| !has_other_cause || matches!(status, 401 | 403 | 407 | 488));
         let sides = [
             (Side::System, refuses_phones || fails_calls),
             (Side::Carrier, carriers.failure().or(trunks.failure()).is_some() && !is_deaf),
@@ -145,13 +147,13 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         &format!("check its database and its accounts; {advice}"),
     );
-    let text = worded(calls, |status| format!("{name} fails its calls with {status}"));
-    judge(
-        AlertKind::CallsFailing,
-        Side::System,
-        text,
-        &format!("check its dial plan, its database and its disk; {advice}"),
-    );
+    let refusal = calls.failure().and_then(|status| cause_of_refusal(*status));
+    let text = worded(calls, |status| match refusal {
+        Some((cause, _)) => format!("{name} refuses the calls of a carrier with {status}; probably {cause}"),
+        None => format!("{name} fails its calls with {status}"),
+    });
+    let remedy = refusal.map_or("check its dial plan, its database and its disk", |(_, remedy)| remedy);
+    judge(AlertKind::CallsFailing, Side::System, text, &format!("{remedy}; {advice}"));
     let text = worded(trunks, |all| format!("{name}: a trunk does not register: {}", in_words(all, "it")));
     judge(
         AlertKind::TrunkUnregistered,
@@ -177,6 +179,34 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         &format!("{listing}; ask whether their office has power and internet"),
     );
     find_not_back(system, facts, findings);
+}
+
+/// Why a system most likely refuses a carrier's calls with this status, and what to do; `None` for
+/// a fault, which the calls of its phones can have too.
+const fn cause_of_refusal(status: u16) -> Option<(&'static str, &'static str)> {
+    Some(match status {
+        408 | 500..=599 => return None,
+        401 | 407 => (
+            "no trunk matches the carrier's address, so it asks for a password",
+            "let the trunk match every address from which the carrier calls",
+        ),
+        403 => (
+            "no trunk matches the carrier's address, or an access list denies it",
+            "let the trunk and its access lists admit every address from which the carrier calls",
+        ),
+        404 | 410 | 484 | 485 | 604 => (
+            "its dial plan lacks the number as the carrier writes it",
+            "compare the called numbers in its list of calls with its inbound routes",
+        ),
+        415 | 488 | 606 => (
+            "they have no codec or encryption in common",
+            "compare the trunk's codecs and media encryption with the carrier's offer",
+        ),
+        _ => (
+            "the trunk's settings do not suit the carrier",
+            "read the messages of a refused call, and compare them with the trunk's settings",
+        ),
+    })
 }
 
 fn find_not_back(

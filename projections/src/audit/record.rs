@@ -113,6 +113,8 @@ impl Outcome {
                 Self::Denied
             }
             (Kind::FeedFailed, _) | (_, Some(400..)) => Self::Error,
+            // A test answers with 200 although its message was not delivered.
+            (_, Some(200)) if note(main).is_some_and(|noted| !noted.code.is_empty()) => Self::Error,
             _ => Self::Success,
         }
     }

@@ -45,6 +45,9 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
         MailEvent::Tested(tested) => {
             format!("The mail server {} accepted a test mail.", named(&tested.server))
         }
+        MailEvent::TestRefused(refused) => {
+            format!("The mail server {} did not accept a test mail.", named(&refused.server))
+        }
         MailEvent::WebhookTested(tested) if tested.is_accepted => {
             "The webhook took a test message.".to_owned()
         }

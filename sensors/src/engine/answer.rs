@@ -363,6 +363,8 @@ impl Engine {
         if !is_foreign(user)
             || self.protected.has(path.source, path.victim, seen.now)
             || self.protected.has(path.victim, path.source, seen.now)
+            // A carrier writes the system's own number with its country code, too.
+            || (is_refused && self.service.is_own_number(path.victim, user))
         {
             return;
         }

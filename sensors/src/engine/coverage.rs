@@ -32,6 +32,8 @@ pub enum Coverage {
     /// A report has a request that reached this address over a connection. The address is
     /// unspecified if the reporter does not know its own.
     Reported(IpAddr),
+    /// A telephone system has answered a blocked source from this port.
+    AnswersBlocked(SocketAddr),
 }
 
 impl Coverage {
@@ -55,7 +57,7 @@ pub struct Vicinity {
 pub(super) struct Clues(BTreeSet<Coverage>);
 
 impl Clues {
-    fn note(&mut self, clue: Coverage) {
+    pub(super) fn note(&mut self, clue: Coverage) {
         if self.0.len() < Coverage::MOST {
             self.0.insert(clue);
         }

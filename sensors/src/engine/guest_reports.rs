@@ -17,6 +17,7 @@ use crate::hep::Report;
 use crate::keyed::Key;
 use crate::observation::Finding;
 use crate::packet::Datagram;
+use crate::signalling::recorder::Trust;
 use crate::signalling::{Hop, Transport};
 use crate::streams::Segment;
 use crate::table::{Fill, Table};
@@ -116,7 +117,14 @@ impl Engine {
         {
             system.set_ip(*own);
             let hop = Hop { at: seen.at, system, peer, is_sent, transport: Transport::Reported };
-            self.recorder.take((&message, datagram.payload), hop, seen.now, false);
+            let is_known = self.setting.is_listed_for(peer.ip(), *own);
+            let is_own_number = |user: &[u8]| self.service.is_own_number(*own, user);
+            self.recorder.take(
+                (&message, datagram.payload),
+                hop,
+                seen.now,
+                Trust { is_known, is_own_number },
+            );
         }
     }
 

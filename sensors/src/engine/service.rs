@@ -10,6 +10,7 @@ use super::{Engine, Seen};
 use crate::packet::Datagram;
 use crate::service::Activity;
 use crate::service::reader::{Passage, Sent, Source};
+use crate::signalling::recorder::Trust;
 use crate::signalling::{Hop, Signals, Transport};
 use crate::streams::Segment;
 
@@ -33,9 +34,10 @@ impl Engine {
         };
         let is_known = self.protected.knows(peer.ip(), system.ip(), seen.now)
             || self.setting.is_allowed(peer.ip())
-            || self.setting.policy.partitions.allows(peer.ip(), system.ip());
+            || self.setting.is_listed_for(peer.ip(), system.ip());
         let hop = Hop { at: seen.at, system, peer, is_sent, transport };
-        self.recorder.take((passage.message, bytes), hop, seen.now, is_known);
+        let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
+        self.recorder.take((passage.message, bytes), hop, seen.now, Trust { is_known, is_own_number });
     }
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.
@@ -72,13 +74,19 @@ impl Engine {
             },
         };
         if self.service.follows(datagram.source) && self.is_genuine(&passage, origin, seen) {
-            let has_standing = || self.protected.knows(datagram.destination, datagram.source, seen.now);
+            let has_standing = || {
+                self.protected.knows(datagram.destination, datagram.source, seen.now)
+                    || self.setting.is_listed_for(datagram.destination, datagram.source)
+            };
             let listens = self.setting.ports(origin).has(datagram.source_port);
             self.service.sent(&passage, listens, has_standing);
             self.record(&passage, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
-            let has_standing = || self.protected.knows(datagram.source, datagram.destination, seen.now);
+            let has_standing = || {
+                self.protected.knows(datagram.source, datagram.destination, seen.now)
+                    || self.setting.is_listed_for(datagram.source, datagram.destination)
+            };
             self.service.received(&passage, has_standing);
             self.record(&passage, datagram.payload, false, seen);
         }

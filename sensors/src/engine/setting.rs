@@ -53,6 +53,8 @@ pub(super) struct Setting {
     pub(super) guests: Vec<[u8; 6]>,
     /// Sorted and disjoint: the gaps between virtual servers are many.
     decoys: Vec<IpNet>,
+    /// Sorted and disjoint.
+    allowlist: Vec<IpNet>,
 }
 
 impl Setting {
@@ -71,10 +73,9 @@ impl Setting {
         let tcp: Vec<PortRange> =
             [&policy.sip_ports[..], &policy.sip_tcp_ports, &policy.websocket_ports].concat();
         let watched: Vec<PortRange> = [&tcp[..], &policy.tls_ports].concat();
-        let mut decoys = IpNet::aggregate(&policy.decoys);
-        decoys.sort_unstable();
         Self {
-            decoys,
+            decoys: disjoint(&policy.decoys),
+            allowlist: disjoint(&policy.allowlist),
             sip: Ports::new(&policy.sip_ports),
             sip_tcp: Ports::new(&tcp),
             tls: Ports::new(&policy.tls_ports),
@@ -120,6 +121,15 @@ impl Setting {
         has(&self.policy.allowed, address)
     }
 
+    pub(super) fn is_on_allowlist(&self, address: IpAddr) -> bool {
+        has_sorted(&self.allowlist, address)
+    }
+
+    /// Whether an administrator or the system's customer has put a source on an allowlist.
+    pub(super) fn is_listed_for(&self, source: IpAddr, system: IpAddr) -> bool {
+        self.is_on_allowlist(source) || self.policy.partitions.allows(source, system)
+    }
+
     /// Whether this is the address of a protected system.
     pub(super) fn is_protected(&self, address: IpAddr) -> bool {
         self.is_never(address) || has(&self.policy.protected, address)
@@ -137,8 +147,7 @@ impl Setting {
 
     /// Whether the victim's address or the user is a decoy.
     pub(super) fn is_decoy(&self, victim: IpAddr, user: &[u8]) -> bool {
-        let around = self.decoys.partition_point(|decoy| decoy.broadcast() < victim);
-        self.decoys.get(around).is_some_and(|decoy| decoy.contains(&victim))
+        has_sorted(&self.decoys, victim)
             || (!self.canaries.is_empty()
                 && self.canaries.binary_search_by(|canary| canary.as_ref().cmp(user)).is_ok())
     }
@@ -146,4 +155,16 @@ impl Setting {
 
 fn has(networks: &[IpNet], address: IpAddr) -> bool {
     networks.iter().any(|network| network.contains(&address))
+}
+
+/// The same addresses as sorted networks that do not overlap.
+fn disjoint(networks: &Vec<IpNet>) -> Vec<IpNet> {
+    let mut disjoint = IpNet::aggregate(networks);
+    disjoint.sort_unstable();
+    disjoint
+}
+
+fn has_sorted(disjoint: &[IpNet], address: IpAddr) -> bool {
+    let around = disjoint.partition_point(|network| network.broadcast() < address);
+    disjoint.get(around).is_some_and(|network| network.contains(&address))
 }

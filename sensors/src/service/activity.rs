@@ -103,6 +103,11 @@ pub(super) enum Sign {
         status: u16,
     },
     Called(Attempt),
+    /// An INVITE with credentials and this CSeq opens the call with this Call-ID.
+    Authenticates {
+        call: Id,
+        cseq: u32,
+    },
     /// The system has sent or repeated a request that has no response yet.
     Asked(Target),
     /// The receiver has responded with this status.
@@ -119,10 +124,13 @@ impl Sign {
     pub(super) const GOES_ON: u16 = 100;
 }
 
-/// A call to the system that rings, is answered, or is refused for what may be a fault.
+/// A call to the system that rings, is answered, or is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Attempt {
     pub(super) id: Id,
+    /// Its Call-ID and its CSeq.
+    pub(super) call: Id,
+    pub(super) cseq: u32,
     pub(super) source: SocketAddr,
     /// The users of From and To.
     pub(super) caller: Id,
@@ -131,6 +139,8 @@ pub(super) struct Attempt {
     pub(super) record: Id,
     pub(super) status: u16,
     pub(super) has_standing: bool,
+    /// The system takes calls to some numbers, and is not known to have the callee's.
+    pub(super) is_to_other_number: bool,
 }
 
 /// A request of the system, and its receiver.

@@ -194,10 +194,17 @@ impl Calls {
         self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
     }
 
-    /// Takes over the calls of the same run on a former host, with no more than `room` further legs.
+    /// Takes over the calls of the same run on a former host, with no more than `room` further legs,
+    /// and the counts of the last minutes there.
     pub(super) fn merge(&mut self, former: Self, room: usize) {
         for (id, leg) in former.legs.into_iter().take(room) {
             self.legs.entry(id).or_insert(leg);
+        }
+        let first = self.minutes.front().map_or(u64::MAX, |minute| minute.number);
+        for minute in former.minutes.into_iter().rev().take(MINUTES as usize) {
+            if minute.number <= first && self.minutes.len() <= MINUTES as usize {
+                self.minutes.push_front(minute);
+            }
         }
     }
 

@@ -33,6 +33,11 @@ pub(super) fn device(record: Id, user_agent: &Text) -> Id {
     of(&[&record.to_le_bytes(), user_agent.as_bytes()])
 }
 
+/// What stays the same when a call comes again after a challenge.
+pub(super) fn call(message: &Message<'_>) -> Id {
+    of(&[message.call_id().unwrap_or_default()])
+}
+
 pub(super) fn dialog(message: &Message<'_>) -> Dialog {
     let call = message.call_id().unwrap_or_default();
     let with =

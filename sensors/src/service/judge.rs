@@ -10,6 +10,7 @@ use log_format::time::Timestamp;
 
 use super::activity::{Attempt, Peer, Purpose, Sign, Target};
 use super::ids::Id;
+use super::incoming::{Incoming, Response};
 use super::reader::{MAX_ASKERS, MAX_PEERS};
 use super::system::System;
 
@@ -54,6 +55,7 @@ impl System {
                 }
             }
             Sign::Called(attempt) => self.called(&attempt, now),
+            Sign::Authenticates { call, cseq } => self.incoming.authenticates(call, cseq),
             // The network may not yet know where a server has moved.
             Sign::Asked(_) if now < self.settled_at => {}
             Sign::Asked(target) if self.phones.has_peer(target.address, target.user) => {
@@ -72,27 +74,43 @@ impl System {
     }
 
     fn called(&mut self, attempt: &Attempt, now: Timestamp) {
-        let Attempt { id, source, caller, callee, record, status, has_standing } = *attempt;
-        let is_phone = self.phones.has_peer(source, caller);
-        if !(is_phone || self.is_carrier(source, has_standing)) {
-            return;
+        if self.phones.has_peer(attempt.source, attempt.caller) {
+            self.called_by_phone(attempt, now);
+        } else if self.is_carrier(attempt.source, attempt.has_standing) {
+            self.called_by_carrier(attempt, now);
         }
-        let is_fault = match status {
-            ..300 => return if is_phone { &mut self.phones_calls } else { &mut self.carriers_calls }.taken(),
-            403 | 488 => !is_phone,
-            _ => true,
-        };
+    }
+
+    fn called_by_phone(&mut self, attempt: &Attempt, now: Timestamp) {
+        let Attempt { id, callee, record, status, .. } = *attempt;
+        if status < 300 {
+            return self.phones_calls.taken();
+        }
         // A system answers 503 for a callee that it cannot reach.
-        if !is_fault
-            || (matches!(status, 408 | 500..=599) && self.phones.is_away(record, now))
-            || !self.counted.is_new(id)
+        if Response::of(status) == Response::Fault
+            && !self.phones.is_away(record, now)
+            && self.counted.is_new(id)
+            && !self.carriers.explain_refusal(now)
         {
-            return;
-        }
-        if !is_phone {
-            self.carriers_calls.refused(caller, status, now);
-        } else if !self.carriers.explain_refusal(now) {
             self.phones_calls.refused(callee, status, now);
+        }
+    }
+
+    fn called_by_carrier(&mut self, attempt: &Attempt, now: Timestamp) {
+        match Response::of(attempt.status) {
+            Response::Taken => {
+                self.incoming = Incoming::default();
+                self.carriers_calls.taken();
+            }
+            Response::Neutral => {}
+            // A registrar answers 404 for an account without a phone.
+            Response::NoCallee | Response::Fault if self.phones.is_away(attempt.record, now) => {}
+            Response::Challenge | Response::NoCallee | Response::Fault | Response::Refusal => {
+                let is_proven = self.carriers.has_address(attempt.source.ip());
+                if self.counted.is_new(attempt.id) {
+                    self.incoming.refused(attempt, is_proven, &mut self.carriers_calls, now);
+                }
+            }
         }
     }
 
@@ -135,6 +153,7 @@ impl System {
         }
         self.trunks.settle(now);
         self.responses.settle(now);
+        self.incoming.settle(&mut self.carriers_calls, now);
         let silent = self.carriers.settle(now);
         self.calls.count_placed(silent, true, now);
         if now.since(self.judged_at).max(self.judged_at.since(now)) < JUDGE_EVERY {

@@ -1,6 +1,7 @@
 //! The sensor's half: matches requests with responses, and notes what a followed system confirms.
 //! A request of a stranger alone only ever takes a place in a table that evicts its oldest entry.
 
+mod numbers;
 mod signs;
 mod visitors;
 
@@ -16,6 +17,7 @@ use super::bindings::{self, Request, Wish};
 use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
+use numbers::Numbers;
 pub(super) use signs::{MAX_ASKERS, MAX_PEERS, MAX_SEGMENTS};
 use signs::{MAX_SIGNS, Probe};
 use visitors::Visitors;
@@ -92,8 +94,9 @@ pub(crate) struct Reader {
     networks: Vec<IpNet>,
     members: usize,
     registers: Waiting<Request>,
-    /// INVITEs to a system that open a call.
-    invites: Waiting<()>,
+    /// INVITEs to a system that open a call, each with whether it has credentials.
+    invites: Waiting<bool>,
+    numbers: Numbers,
     own: Waiting<Own>,
     probes: Waiting<Probe>,
     visitors: Visitors,
@@ -113,6 +116,7 @@ impl Reader {
             members: 0,
             registers: Table::new(MAX_WAITING, key),
             invites: Table::new(MAX_WAITING, key),
+            numbers: Numbers::new(key),
             own: Table::new(MAX_WAITING, key),
             probes: Table::new(MAX_WAITING, key),
             visitors: Visitors::new(key),
@@ -147,6 +151,12 @@ impl Reader {
 
     pub(crate) fn follows(&self, address: IpAddr) -> bool {
         self.systems.contains_key(&address) || self.networks.iter().any(|network| network.contains(&address))
+    }
+
+    /// Whether a user is a telephone number that the system has taken calls to, or has shown to a
+    /// carrier as its own.
+    pub(crate) fn is_own_number(&self, system: IpAddr, user: &[u8]) -> bool {
+        numbers::is_number(user) && self.numbers.has(system, user)
     }
 
     /// Whether a message has the MAC address of the system that is its source. That is the one
@@ -212,7 +222,10 @@ impl Reader {
                 self.registers.insert(key, request);
             }
         } else if method == b"INVITE" && !is_in_dialog(message) {
-            self.invites.insert((system, ids::transaction(message)), ());
+            self.invites.insert((system, ids::transaction(message)), message.has_credentials());
+            if message.has_credentials() {
+                self.note_credentials(passage, has_standing());
+            }
         }
         if method != b"ACK" {
             self.note_asker(passage, has_standing);
@@ -261,7 +274,23 @@ impl Reader {
     fn own_response(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: impl Fn() -> bool) {
         let (message, system) = (passage.message, passage.from.ip());
         let key = || (system, ids::transaction(message));
-        let (step, is_provoked) = match (status, method_of(message)) {
+        let method = method_of(message);
+        let opening = match (status, method) {
+            (180..=189, b"INVITE") => self.invites.get(&key()).copied(),
+            (200.., b"INVITE") => self.invites.remove(&key()),
+            _ => None,
+        };
+        if let Some(has_credentials) = opening {
+            if status < 300
+                && !has_credentials
+                && let Some(to) = message.to()
+            {
+                self.numbers.called(system, to.user());
+            }
+            self.note_called(passage, status, has_standing());
+        }
+        let opens = opening.is_some();
+        let (step, is_provoked) = match (status, method) {
             (200..=299, b"REGISTER") => {
                 let is_connected = matches!(passage.origin, Source::Connection | Source::ReportedConnection);
                 let port = is_connected.then_some(passage.from.port());
@@ -278,16 +307,9 @@ impl Reader {
                 }
                 return;
             }
-            (401 | 407, b"INVITE") => {
-                self.invites.remove(&key());
-                return;
-            }
-            (180..=189, b"INVITE") if self.invites.get(&key()).is_some() => {
-                self.note_called(passage, status, has_standing());
-                (CallStep::Ringing, false)
-            }
-            (200..=299, b"INVITE") if self.invites.remove(&key()).is_some() => {
-                self.note_called(passage, status, has_standing());
+            (401 | 407, b"INVITE") => return,
+            (180..=189, b"INVITE") if opens => (CallStep::Ringing, false),
+            (200..=299, b"INVITE") if opens => {
                 (CallStep::Answered { timer: message.session_expires() }, false)
             }
             (200..=299, b"INVITE") => (CallStep::Accepted { timer: message.session_expires() }, false),
@@ -295,10 +317,7 @@ impl Reader {
             (200..=299, b"BYE") => (CallStep::Ended, false),
             (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
             (300.., b"INVITE") => {
-                let (opens, has_standing) = (self.invites.remove(&key()).is_some(), has_standing());
-                if opens {
-                    self.note_called(passage, status, has_standing);
-                }
+                let has_standing = has_standing();
                 (CallStep::Refused { status, is_known: opens && has_standing }, !has_standing)
             }
             _ => return,

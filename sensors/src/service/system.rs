@@ -11,6 +11,7 @@ use super::calls::Calls;
 use super::carriers::Carriers;
 use super::connections::Connections;
 use super::ids::{self, Id};
+use super::incoming::Incoming;
 use super::judge::Counted;
 use super::offices::Offices;
 use super::phones::{LAPSED_LASTS, Phones};
@@ -58,6 +59,8 @@ pub(super) struct System {
     pub(super) judged_at: Timestamp,
     #[serde(skip)]
     pub(super) counted: Counted,
+    #[serde(skip)]
+    pub(super) incoming: Incoming,
     /// The calls that the end of its last run has cut.
     #[serde(skip)]
     pub(super) calls_cut: Option<u32>,
@@ -86,6 +89,7 @@ impl System {
             settled_at: Timestamp::ZERO,
             judged_at: Timestamp::ZERO,
             counted: Counted::default(),
+            incoming: Incoming::default(),
         }
     }
 
@@ -167,6 +171,7 @@ impl System {
 
     /// Responses may have been missed. What fails already goes on failing.
     fn forget_open_requests(&mut self) {
+        self.incoming = Incoming::default();
         self.responses.bridge();
         self.carriers.bridge();
         self.phones.presences().for_each(Presence::bridge);

@@ -211,7 +211,7 @@ impl Tracker {
                 Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
                     self.enter(port.ip()).into_iter().for_each(|it| it.sight.unwatched(now));
                 }
-                Coverage::Reported(_) => {}
+                Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {}
             }
         }
     }

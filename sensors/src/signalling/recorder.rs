@@ -1,5 +1,6 @@
 //! Chooses the messages that the host gets: those of phones and trunks, within a budget for each
-//! system. A stranger's wait until the system's response shows that he is no scanner.
+//! system. A stranger's wait until the system's response shows that he is no scanner, or
+//! that it has refused his call to one of its own numbers, which a carrier's new address may bring.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -29,11 +30,39 @@ const MAX_HELD_BYTES: usize = 8 << 10;
 const MAX_PEERS: usize = 32_768;
 const PEER_LASTS: Duration = Duration::from_secs(24 * 3_600);
 /// The failed registrations of strangers that are kept in ten minutes: of one, and at one system.
+/// As many of their refused calls are.
 const FAILURES: [u8; 2] = [12, 120];
 const FAILURES_WITHIN: Duration = Duration::from_secs(600);
 
 /// A system and its peer.
 type Pair = (IpAddr, IpAddr);
+
+/// What the engine knows of a message's peer and system.
+pub(crate) struct Trust<F> {
+    /// The peer has standing, or is on an allowlist.
+    pub(crate) is_known: bool,
+    /// Whether a user is one of the system's telephone numbers.
+    pub(crate) is_own_number: F,
+}
+
+/// The budgets for failures of one kind: by stranger, and by system, which is then both ends of its
+/// pair.
+struct Failures([Table<Pair, (Timestamp, u8)>; 2]);
+
+impl Failures {
+    fn new(key: Key) -> Self {
+        Self([MAX_SYSTEMS; 2].map(|capacity| Table::new(capacity, key)))
+    }
+
+    fn have_room(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
+        self.0.iter_mut().zip([pair, (system, system)]).zip(FAILURES).all(|((table, key), most)| {
+            let known = table.get(&key).filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
+            let (since, count) = known.copied().unwrap_or((now, 0));
+            table.insert(key, (since, count.saturating_add(1)));
+            count < most
+        })
+    }
+}
 
 #[derive(Default)]
 struct Held {
@@ -49,8 +78,8 @@ pub(crate) struct Recorder {
     peers: Table<Pair, Timestamp>,
     /// By the hash of their Call-ID.
     held: Table<(Pair, u64), Held>,
-    /// By stranger, and by system, which is then both ends of its pair.
-    failures: [Table<Pair, (Timestamp, u8)>; 2],
+    failed_registrations: Failures,
+    refused_calls: Failures,
     second: Timestamp,
     spent: BTreeMap<IpAddr, [usize; 2]>,
     spent_in_all: usize,
@@ -64,7 +93,8 @@ impl Recorder {
             key,
             peers: Table::new(MAX_PEERS, key),
             held: Table::new(MAX_HELD, key),
-            failures: [MAX_SYSTEMS; 2].map(|capacity| Table::new(capacity, key)),
+            failed_registrations: Failures::new(key),
+            refused_calls: Failures::new(key),
             second: Timestamp::ZERO,
             spent: BTreeMap::new(),
             spent_in_all: 0,
@@ -79,7 +109,7 @@ impl Recorder {
         (message, bytes): (&Message<'_>, &[u8]),
         hop: Hop,
         now: Timestamp,
-        is_known: bool,
+        Trust { is_known, is_own_number }: Trust<impl Fn(&[u8]) -> bool>,
     ) {
         let (Some(cseq), pair) = (message.cseq(), (hop.system.ip(), hop.peer.ip())) else { return };
         let opens = matches!(cseq.method, b"INVITE" | b"REGISTER");
@@ -99,7 +129,16 @@ impl Recorder {
         let id =
             (pair, self.key.hash(Purpose::Service).bytes(message.call_id().unwrap_or_default()).finish());
         if !is_peer {
-            return self.hold(id, (message, bytes), hop, now);
+            self.hold(id, (message, bytes), hop, now);
+            let is_refusal = hop.is_sent && cseq.method == b"INVITE" && Some(400) <= message.status();
+            if is_refusal
+                && message.to().is_some_and(|to| is_own_number(to.user()))
+                && self.held.get(&id).is_some()
+                && self.refused_calls.have_room(pair, now)
+            {
+                self.release(id, now, true);
+            }
+            return;
         }
         self.release(id, now, false);
         if self.spend(hop, (cseq.method, bytes), now) {
@@ -127,19 +166,10 @@ impl Recorder {
                 self.release(id, now, false);
             }
         } else if (!is_challenge || 2 - u8::from(held.has_credentials) < held.challenges)
-            && self.may_fail(id.0, now)
+            && self.failed_registrations.have_room(id.0, now)
         {
             self.release(id, now, true);
         }
-    }
-
-    fn may_fail(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
-        self.failures.iter_mut().zip([pair, (system, system)]).zip(FAILURES).all(|((table, key), most)| {
-            let known = table.get(&key).filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
-            let (since, count) = known.copied().unwrap_or((now, 0));
-            table.insert(key, (since, count.saturating_add(1)));
-            count < most
-        })
     }
 
     fn release(&mut self, id: (Pair, u64), now: Timestamp, is_stranger: bool) {
@@ -185,10 +215,14 @@ impl Recorder {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{Ipv4Addr, SocketAddr};
+
     use super::super::Transport;
     use super::*;
 
     const NOW: Timestamp = Timestamp::from_seconds(1_000);
+    /// The system that has the number which all requests ask for.
+    const WITH_NUMBER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 99)), 5060);
 
     /// Requests of a peer with the system's responses. All but the first have credentials.
     fn exchange(recorder: &mut Recorder, (system, peer): (u8, u32), method: &str, statuses: &[u16]) {
@@ -202,7 +236,8 @@ mod tests {
                     "{start}\r\nFrom: <sip:1@a>;tag=1\r\nTo: <sip:2@a>\r\nCall-ID: {peer}\r\nCSeq: {cseq} {method}\r\n\r\n"
                 );
                 let hop = Hop { at: NOW, system, peer: address, is_sent, transport: Transport::Udp };
-                recorder.take((&sip::parse(text.as_bytes()).unwrap(), text.as_bytes()), hop, NOW, false);
+                let trust = Trust { is_known: false, is_own_number: |_: &[u8]| system == WITH_NUMBER };
+                recorder.take((&sip::parse(text.as_bytes()).unwrap(), text.as_bytes()), hop, NOW, trust);
             }
         }
     }
@@ -223,6 +258,17 @@ mod tests {
             exchange(&mut recorder, (1, 7), method, statuses);
             assert_eq!(recorder.signals.len(), kept, "{method} {statuses:?}");
         }
+    }
+
+    #[test]
+    fn a_few_refused_calls_to_an_own_number_are_kept_whatever_the_registrations_cost() {
+        let mut recorder = Recorder::new(Key::new([1; 16]));
+        (100..300).for_each(|peer| exchange(&mut recorder, (99, peer), "REGISTER", &[403]));
+        recorder.drain(0);
+        exchange(&mut recorder, (99, 7), "INVITE", &[404; 100]);
+        assert_eq!(recorder.drain(0).unwrap().signals.len(), 24);
+        (100..300).for_each(|peer| exchange(&mut recorder, (99, peer), "INVITE", &[401]));
+        assert_eq!(recorder.drain(0).unwrap().signals.len(), 216);
     }
 
     #[test]

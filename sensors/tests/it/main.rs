@@ -22,6 +22,8 @@ mod coverage;
 #[cfg(test)]
 mod crowds;
 #[cfg(test)]
+mod effects;
+#[cfg(test)]
 mod evasion;
 #[cfg(test)]
 mod forgeries;

@@ -2,6 +2,7 @@
 
 mod carriers;
 mod host;
+mod incoming;
 mod moves;
 mod offices;
 mod runs;

@@ -20,6 +20,7 @@ export async function withReadiness(page: Page, change: object): Promise<void> {
       mail_accepted_at: null,
       has_webhook: false,
       webhook_accepted_at: null,
+      waiting: 0,
     },
     gaps: [],
     left_to_majority: [],

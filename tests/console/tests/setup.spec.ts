@@ -87,6 +87,7 @@ test(
       mail_accepted_at: null,
       has_webhook: false,
       webhook_accepted_at: null,
+      waiting: 0,
     };
     const answer = { ok: false, alerts, gaps: [aGap('no_recipient', [])] };
     await withReadiness(page, answer);

@@ -193,6 +193,13 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     let trial = script.ask(&cluster, "POST /mail/test", &json!({})).unwrap();
     assert_has(trial["error"].as_str().unwrap(), &["add it to outside.allow"]);
     assert_eq!(trial["dialogue"], json!([]));
+    wait_until("the audit log tells refused test mails from accepted ones", || {
+        let audit = script.ask(&cluster, "GET /audit?limit=100", &serde_json::Value::Null).unwrap();
+        let tests =
+            audit["items"].as_array().unwrap().iter().filter(|own| own["path"] == "/api/v1/mail/test");
+        let outcomes = Vec::from_iter(tests.map(|own| own["result"].as_str().unwrap()));
+        outcomes == [["error"; 5].as_slice(), &["success"; 3]].concat()
+    });
 }
 
 #[test]
@@ -207,6 +214,7 @@ fn mails_wait_for_their_server_and_their_mailbox() {
     }
     wait_until("the queue shows the error", || cluster.run(0, "mail queue").contains("the server says 535"));
     assert_has(&cluster.says(0, &["doctor"]), &["mails wait (`palisade mail queue`): the server says 535"]);
+    assert_has(&cluster.says(0, &["status"]), &["mails wait, since the mail server takes none"]);
     assert!(cluster.set_mail(server.ports[0], "tls", Some(PASSWORD)).status.success());
     server.wait_for(NOC, "Your Log-in Details");
     wait_until("one is given up, and one deferred", || {

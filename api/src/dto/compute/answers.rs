@@ -106,7 +106,9 @@ fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
 
 fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
     match () {
+        () if alerts.ok && 0 < alerts.waiting => Answer::NotAll,
         () if alerts.ok => Answer::Yes,
+        () if 0 < alerts.waiting => Answer::No,
         () if gaps.iter().any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) => {
             Answer::Unknown
         }
@@ -116,7 +118,26 @@ fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
 
 #[cfg(test)]
 mod tests {
+    use api_types::compute::{AlertReadiness, GapCount};
+
     use super::*;
+
+    #[test]
+    fn alerts_reach_nobody_while_their_messages_wait() {
+        for (ok, waiting, answer) in [
+            (true, 0, Answer::Yes),
+            (true, 34, Answer::NotAll),
+            (false, 34, Answer::No),
+            (false, 0, Answer::Unknown),
+        ] {
+            let overview = Overview {
+                alerts: AlertReadiness { ok, waiting, ..AlertReadiness::default() },
+                gaps: Vec::from_iter((!ok).then_some(GapCount { kind: Gap::MailUnproven, servers: 0 })),
+                ..Overview::default()
+            };
+            assert_eq!(alerts(&overview), answer, "{ok} {waiting}");
+        }
+    }
 
     #[test]
     fn phones_need_evidence_and_troubles_count_as_shares() {

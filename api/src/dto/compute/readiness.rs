@@ -103,6 +103,7 @@ impl ComputeView<'_> {
                 has_mail_server: alerts.has_mail_server,
                 mail_accepted_at: alerts.accepted_at.map(Time::from),
                 has_webhook: alerts.has_webhook,
+                waiting: alerts.waiting,
                 webhook_accepted_at: alerts.webhook_accepted_at.map(Time::from),
                 addresses: if rights.has(Privilege::SipRead) { alerts.addresses } else { Vec::new() },
             },

@@ -65,6 +65,7 @@ fn settings() -> Vec<(&'static str, Event)> {
         ("", MailChosen { user: user.clone(), choice }.into()),
         ("", AlertMailsChosen { user: user.clone(), is_wanted: true }.into()),
         ("", MailTested { server: "mail.example.net".to_owned() }.into()),
+        ("", MailTestRefused { server: "mail.example.net".to_owned() }.into()),
         ("", LoginMailOrdered { user, link: sealed() }.into()),
     ]
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Addressees, Alert, Event, MailTested, MessagesQueued, OutageCause, OutageEnded, Privilege, Severity,
-    SubjectKind, Topic, WebhookTested,
+    Addressees, Alert, Event, MailTestRefused, MailTested, MessagesQueued, OutageCause, OutageEnded,
+    Privilege, Severity, SubjectKind, Topic, WebhookTested,
 };
 use log_format::time::Timestamp;
 
@@ -52,26 +52,40 @@ pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
 }
 
 impl Mail {
-    /// When the mail server last accepted a mail, unless one to the provider has failed since.
+    /// When the mail server last accepted a mail, unless it takes none now, or one to the provider
+    /// has failed or was put off since.
     pub fn proven_at(&self) -> Option<Timestamp> {
-        let failed = self.outbox.queue(Channel::Mail).failed().filter(|message| !message.is_for_customer);
-        let failed_at = failed.map(|message| message.due).max();
+        self.last_success().filter(|_| self.outbox.queue(Channel::Mail).held_up() == 0)
+    }
+
+    fn last_success(&self) -> Option<Timestamp> {
+        let queue = self.outbox.queue(Channel::Mail);
+        let failed = queue.failed().filter(|message| !message.is_for_customer).map(|message| message.due);
+        let put_off = queue.waiting().filter(|message| !message.is_for_customer && message.error.is_some());
+        let failed_at = failed.chain(put_off.map(|message| message.queued_at)).max();
         self.accepted_at.filter(|at| failed_at < Some(*at))
     }
 
     /// When the webhook last took a message, unless one has failed since.
-    pub const fn webhook_proven_at(&self) -> Option<Timestamp> {
-        self.webhook_accepted_at
+    pub fn webhook_proven_at(&self) -> Option<Timestamp> {
+        self.webhook_accepted_at.filter(|_| self.outbox.queue(Channel::Webhook).held_up() == 0)
     }
 
     /// The result of a test of the webhook, if the log has another.
     pub(super) fn webhook_news(&self, tested: WebhookTested) -> Option<Event> {
-        (self.webhook_proven_at().is_some() != tested.is_accepted).then(|| tested.into())
+        (self.webhook_accepted_at.is_some() != tested.is_accepted).then(|| tested.into())
     }
 
     /// Whether a test mail proves what the log does not know yet.
     pub(super) fn is_news(&self, tested: &MailTested) -> bool {
-        self.server.as_ref().is_some_and(|server| server.host == tested.server) && self.proven_at().is_none()
+        self.server.as_ref().is_some_and(|server| server.host == tested.server)
+            && self.last_success().is_none()
+    }
+
+    /// A refused test mail, if the log has its server as proven.
+    pub(super) fn refusal_news(&self, refused: MailTestRefused) -> Option<Event> {
+        let is_current = self.server.as_ref().is_some_and(|server| server.host == refused.server);
+        (is_current && self.accepted_at.is_some()).then(|| refused.into())
     }
 
     /// Whether a user wants mails about alerts. Without a choice, a recipient does, and so does an

@@ -12,7 +12,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alert_kinds::{AlertKind, FRAUD_LASTS, fits_an_event};
+use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, fits_an_event};
 use crate::decide::{Model, Refused, SYSTEM};
 
 /// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.
@@ -267,7 +267,9 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
         queued.extend(model.alert_mails_for_customers(alerts, is_beginning));
     }
     // Each failed self-test is an incident of its own, which the webhook has got already.
-    let is_posted = |alert: &Alert| !is_beginning || AlertKind::of(alert) != Some(AlertKind::Unprotected);
+    let is_of_test =
+        |alert: &Alert| AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == TEST_AGAIN;
+    let is_posted = |alert: &Alert| !is_beginning || !is_of_test(alert);
     let posted = (0..).zip(alerts).filter(|(_, alert)| is_posted(alert));
     let topics = Vec::from_iter(posted.map(|(place, _)| Topic::Alerts { ordinal: 0, place: Some(place) }));
     if !topics.is_empty() && !model.settings.webhook.is_empty() {

@@ -166,6 +166,11 @@ impl Queue {
         self.error.as_ref()
     }
 
+    /// How many messages wait because the server takes none.
+    pub fn held_up(&self) -> usize {
+        if self.error.is_some() { self.waiting.len() } else { 0 }
+    }
+
     fn give_up(&mut self, number: MessageNumber, reason: &Text, at: Timestamp) {
         if let Some(message) = self.waiting.remove(&number) {
             let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };

@@ -56,6 +56,7 @@ pub(in crate::decide) fn decide(
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
         MailEvent::Tested(tested) => need_a_host().map(|()| mail.is_news(&tested).then(|| tested.into()))?,
+        MailEvent::TestRefused(refused) => need_a_host().map(|()| mail.refusal_news(refused))?,
         MailEvent::WebhookTested(tested) => need_a_host().map(|()| mail.webhook_news(tested))?,
         MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {

@@ -246,6 +246,7 @@ impl Mail {
                 self.outbox.finish(sent.attempt.message, at);
             }
             MailEvent::Tested(_) => self.accepted_at = Some(at),
+            MailEvent::TestRefused(_) => self.accepted_at = None,
             MailEvent::WebhookTested(tested) => self.webhook_accepted_at = tested.is_accepted.then_some(at),
             MailEvent::AlertMailsChosen(chosen) => {
                 _ = self.alert_choices.insert(chosen.user.id, chosen.is_wanted)

@@ -185,6 +185,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::AlertsEnded
         | Kind::AlertDismissed
         | Kind::MailTested
+        | Kind::MailTestRefused
         | Kind::WebhookTested => {
             Keeping::Not("the new cluster sends its own messages, and raises its own alerts")
         }

@@ -6,10 +6,12 @@ use std::net::{IpAddr, SocketAddr};
 use log_format::time::Timestamp;
 use sip::{Message, Uri};
 
+use super::numbers::is_number;
 use super::{Followed, Passage, Reader, is_relayed};
 use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sent, Sign, Target};
 use crate::service::bindings::{self, Request};
 use crate::service::ids;
+use crate::service::incoming::Response;
 
 /// The most signs between two reports: of one system, and of all.
 pub(in crate::service) const MAX_SIGNS: usize = 4_096;
@@ -26,8 +28,6 @@ pub(in crate::service) const MAX_ASKERS: usize = 16;
 /// anybody can provoke, get only half of the places.
 pub(in crate::service) const MAX_SEGMENTS: usize = 4_096;
 const MAX_SEGMENTS_IN_ALL: usize = 16_384;
-/// A user with so many digits is a telephone number, and no extension.
-const NUMBER_DIGITS: usize = 7;
 
 /// A request of the system that shows whether its receiver works.
 pub(super) struct Probe {
@@ -91,21 +91,35 @@ impl Reader {
 
     /// The system has responded to an INVITE that opens a call.
     pub(super) fn note_called(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: bool) {
-        let message = passage.message;
-        if matches!(status, 180..=299 | 403 | 408 | 488 | 500..=599) {
-            self.note_sign(passage.from.ip(), has_standing, || {
-                let (from, to) = (message.from()?, message.to()?.parts());
-                Some(Sign::Called(Attempt {
-                    id: ids::transaction(message),
-                    source: passage.to,
-                    caller: ids::user(from.user()),
-                    callee: ids::user(to.user),
-                    record: ids::record(to),
-                    status,
-                    has_standing,
-                }))
-            });
-        }
+        let (message, system) = (passage.message, passage.from.ip());
+        let lacks_callee = Response::of(status) == Response::NoCallee;
+        let is_to_other_number =
+            lacks_callee && message.to().is_some_and(|to| self.numbers.is_other(system, to.user()));
+        self.note_sign(system, has_standing, || {
+            let (from, to) = (message.from()?, message.to()?.parts());
+            Some(Sign::Called(Attempt {
+                id: ids::transaction(message),
+                call: ids::call(message),
+                cseq: message.cseq()?.number,
+                source: passage.to,
+                caller: ids::user(from.user()),
+                callee: ids::user(to.user),
+                record: ids::record(to),
+                status,
+                has_standing,
+                is_to_other_number,
+            }))
+        });
+    }
+
+    /// An INVITE with credentials opens a call to a system.
+    pub(super) fn note_credentials(&mut self, passage: &Passage<'_, '_>, has_standing: bool) {
+        self.note_sign(passage.to.ip(), has_standing, || {
+            Some(Sign::Authenticates {
+                call: ids::call(passage.message),
+                cseq: passage.message.cseq()?.number,
+            })
+        });
     }
 
     /// The system has sent a request outside a dialog, or repeats it.
@@ -125,10 +139,18 @@ impl Reader {
             host: bindings::name(uri.host),
             user: ids::user(uri.user),
             has_user: !uri.user.is_empty(),
-            is_number: NUMBER_DIGITS <= uri.user.iter().filter(|byte| byte.is_ascii_digit()).count(),
+            is_number: is_number(uri.user),
         };
         if self.probes.get(&(system, id)).is_some_and(|probe| probe.has_response) {
             return;
+        }
+        let own_number = match purpose {
+            Purpose::Registration => message.contact().map(|contact| Uri::user_of(contact.uri)),
+            Purpose::Call { is_relayed: false } if target.is_number => message.from().map(|from| from.user()),
+            Purpose::Call { .. } | Purpose::Check => None,
+        };
+        if let Some(user) = own_number {
+            self.numbers.shown(system, user);
         }
         if purpose != Purpose::Registration {
             self.note_sign(system, true, || Some(Sign::Asked(target.clone())));

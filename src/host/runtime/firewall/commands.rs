@@ -70,6 +70,10 @@ pub(crate) enum FirewallCommand {
         source: SocketAddr,
         reply: SyncSender<Result<(), NotTaken>>,
     },
+    /// A sensor has seen a system answer a blocked source.
+    PauseFastPath {
+        lasts: Duration,
+    },
     /// The kernel has reported a change of the table.
     Noticed,
     Stop,
@@ -206,6 +210,11 @@ impl FirewallHandle {
     /// Rations new sources at a flooded telephone system. Another call extends the ration.
     pub(crate) fn ration(&self, system: IpAddr, lasts: Duration) {
         self.offer(FirewallCommand::Ration { system, lasts });
+    }
+
+    /// Lets the sensors see the packets of blocked sources. Another call extends the pause.
+    pub(crate) fn pause_fast_path(&self, lasts: Duration) {
+        self.offer(FirewallCommand::PauseFastPath { lasts });
     }
 
     /// Drops what this port sends over UDP, for a test of this host, even if the address is

@@ -1,4 +1,5 @@
-//! Informs the sensors which sources the kernel drops, so that they skip these packets early.
+//! Informs the sensors which sources the kernel drops, so that they skip these packets early,
+//! and notice a system that answers them all the same.
 //!
 //! A sensor learns of a change at once: an attacker who is released counts as a new source from his
 //! next attempt. A sensor whose queue is full treats all sources as not blocked until the next
@@ -13,7 +14,7 @@ use std::time::Duration;
 
 use actuators::firewall::Change;
 use log_format::time::Timestamp;
-use sensors::Engine;
+use sensors::{BlockNews, Engine};
 use serde::{Deserialize, Serialize};
 
 /// Updates in the queue of one sensor.
@@ -40,6 +41,10 @@ pub(crate) enum BlockUpdate {
     Changed(Arc<[SourceChange]>),
     /// The kernel drops exactly these, each until its time.
     All(Arc<BTreeMap<IpAddr, Timestamp>>),
+    /// These blocks of any kind have changed, whose effect the sensors check.
+    Checked(Arc<[BlockNews]>),
+    /// The sensors check exactly these.
+    AllChecked(Arc<[BlockNews]>),
     /// The kernel drops nothing, or its state is unknown.
     Nothing,
 }
@@ -139,7 +144,10 @@ impl BlockUpdate {
                 engine.retain_blocked(|source| blocked.contains_key(&source));
                 blocked.iter().for_each(|(source, until)| engine.mark_blocked(*source, now, *until));
             }
+            Self::Checked(changes) => engine.follow_blocks(changes, now),
+            Self::AllChecked(all) => engine.replace_blocks(all, now),
             Self::Nothing => {
+                engine.replace_blocks(&[], now);
                 engine.set_enforcing(false);
                 engine.mark_all_unblocked();
             }

@@ -9,7 +9,7 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use actuators::firewall::{Applied, Change, Desired, Enforcement, Layout, TableState};
+use actuators::firewall::{Applied, Change, Desired, Enforcement, Layout, TableState, UseFastPath};
 use config::{Config, OnStop};
 use ipnet::IpNet;
 use log_format::event::{EnforcementMode, PortRange};
@@ -19,9 +19,10 @@ use node::Input;
 use projections::feeds::Dropped;
 use projections::host_status::FirewallMode;
 use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan};
-use sensors::Networks;
+use sensors::{BlockNews, Networks};
 
 use super::at_systems::BlocksAtSystems;
+use super::block_news;
 use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken, ProvisionalAtSystem};
 use super::conntrack;
 use super::counters::{Counters, note_drift};
@@ -65,6 +66,10 @@ struct FirewallWorker {
     /// Whether the kernel has matched the plan once: later differences count as drift.
     has_converged: bool,
     layout: Layout,
+    /// What the configuration says about the fast path.
+    fast_path: UseFastPath,
+    /// Until when that is off all the same, by the monotonic clock.
+    fast_path_paused_until: Duration,
     /// `None` if it is switched off or could not be opened.
     firewall: Option<FirewallProcess>,
     is_enabled: bool,
@@ -143,6 +148,8 @@ pub(crate) fn start(
         workers,
         closed_ports: layout.traffic().block_ports.as_slice().into(),
         layout,
+        fast_path: config.firewall.fast_path,
+        fast_path_paused_until: Duration::ZERO,
         never_block,
         feeds: None,
         is_loading: false,
@@ -332,6 +339,7 @@ impl FirewallWorker {
                     self.apply(&std::mem::take(&mut changes), now);
                     self.converge(&plan, upto, now);
                 }
+                FirewallCommand::PauseFastPath { lasts } => self.pause_fast_path(lasts),
                 FirewallCommand::Noticed => self.repairs.notice(),
                 FirewallCommand::Stop => is_over = true,
             }
@@ -343,6 +351,17 @@ impl FirewallWorker {
             triggered.into_iter().for_each(|at| self.host.state.measures.note_delay(now.saturating_sub(at)));
         }
         is_over
+    }
+
+    /// On a mirror port the fast path protects nothing, and hides blocked sources from the sensor.
+    fn pause_fast_path(&mut self, lasts: Duration) {
+        let now = self.host.clocks.now().monotonic;
+        if self.fast_path == UseFastPath::Auto && self.fast_path_paused_until <= now {
+            tracing::info!("a telephone system answers blocked sources; pausing the fast path");
+            self.ask_for_plan();
+        }
+        self.fast_path_paused_until =
+            self.fast_path_paused_until.max(now + lasts.min(BlockNews::PROOF_LASTS));
     }
 
     /// Follows a change of the plan, and returns the kernel's changes for it.
@@ -458,6 +477,10 @@ impl FirewallWorker {
                     taken = Taken::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
+                    let news = block_news::of_changes(&dropped);
+                    if !news.is_empty() && matches!(firewall.mode(), Enforcement::Enforcing { .. }) {
+                        self.block_feed.send(&BlockUpdate::Checked(news.into()));
+                    }
                     self.end_flows(&dropped);
                 }
                 Err(error) => {
@@ -536,6 +559,8 @@ impl FirewallWorker {
             return Ok(());
         };
         let layout = self.layout.with_traffic(traffic(&plan.terms, &self.connection_ports))?;
+        let is_paused = self.host.clocks.now().monotonic < self.fast_path_paused_until;
+        let layout = layout.with_fast_path(if is_paused { UseFastPath::Off } else { self.fast_path });
         if layout != self.layout {
             firewall.relayout(layout.clone())?;
             self.closed_ports = layout.traffic().block_ports.as_slice().into();
@@ -554,6 +579,7 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         }
+        self.block_feed.send(&BlockUpdate::AllChecked(block_news::of_all(&desired, now).into()));
         let dropped = desired.provisional.into_iter().chain(desired.blocked);
         self.block_feed.send(&BlockUpdate::All(Arc::new(dropped.collect())));
         Ok(())

@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::PortRange;
 use log_format::time::Timestamp;
 use projections::host_status::ReportsStatus;
-use sensors::{Coverage, Policy};
+use sensors::{BlockNews, Coverage, Policy};
 
 /// Maximum number of clues held. A new one replaces the oldest.
 const MAX_CLUES: usize = 2_048;
@@ -125,6 +125,19 @@ impl Clues {
         ))
     }
 
+    /// The warning about systems that answer blocked sources, and its remedy.
+    pub(crate) fn blocks_warning(&self, now: Timestamp) -> Option<(String, String)> {
+        let system =
+            |(clue, _)| if let Coverage::AnswersBlocked(system) = clue { Some(system) } else { None };
+        let systems = named(self.recent(now).filter_map(system).map(|system| system.to_string()).collect())?;
+        let remedy = "Put the device on which its packets arrive into firewall.devices, and restart the host. \
+                      A host on a mirror port cannot drop them, so keep the system's own protection on";
+        Some((
+            format!("blocks have no effect at {systems}: blocked addresses are still answered"),
+            remedy.to_owned(),
+        ))
+    }
+
     /// The warning about SIP on ports that this policy does not watch.
     pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
         let has = |ranges: &[PortRange], port| ranges.iter().any(|it| (it.first..=it.last).contains(&port));
@@ -132,7 +145,7 @@ impl Clues {
         let unwatched = self.recent(now).filter_map(|(clue, _)| match clue {
             Coverage::UnwatchedUdp(system) => Some(system),
             Coverage::UnwatchedTcp(system) => Some(system).filter(|_| !has(&tcp, system.port())),
-            Coverage::Encrypted(_) | Coverage::Reported(_) => None,
+            Coverage::Encrypted(_) | Coverage::Reported(_) | Coverage::AnswersBlocked(_) => None,
         });
         let systems: BTreeSet<SocketAddr> =
             unwatched.filter(|it| !has(&policy.sip_ports, it.port())).collect();
@@ -168,7 +181,12 @@ pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> Str
 }
 
 fn is_recent(clue: Coverage, held: Held, now: Timestamp) -> bool {
-    now.since(held.last) < if matches!(clue, Coverage::Encrypted(_)) { ENCRYPTED_LASTS } else { LASTS }
+    let lasts = match clue {
+        Coverage::Encrypted(_) => ENCRYPTED_LASTS,
+        Coverage::AnswersBlocked(_) => BlockNews::PROOF_LASTS,
+        Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => LASTS,
+    };
+    now.since(held.last) < lasts
 }
 
 const fn is_private(address: IpAddr) -> bool {
@@ -249,6 +267,16 @@ mod tests {
         assert_eq!(clues.ports_warning(&policy, at(7_200)), None);
         policy.sip_ports.push(PortRange { first: 5100, last: 5199 });
         assert_eq!(clues.ports_warning(&policy, at(1)), None);
+    }
+
+    #[test]
+    fn a_system_that_answers_blocked_sources_is_named_for_an_hour() {
+        let mut clues = Clues::default();
+        clues.note(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
+        assert_eq!(clues.blocks_warning(at(0)), None);
+        clues.note(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
+        assert!(clues.blocks_warning(at(3_599)).unwrap().0.contains("no effect at 192.0.2.1:5060:"));
+        assert_eq!(clues.blocks_warning(at(3_600)), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What the host and a sensor's process tell each other.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use log_format::event::Standing;
 use log_format::time::Timestamp;
@@ -55,6 +56,8 @@ pub(super) enum Report {
         active: Vec<SocketAddr>,
         flooded: Vec<IpAddr>,
     },
+    /// A system answers a blocked source, so the sensor wants to see such sources for so long.
+    PauseFastPath(Duration),
     /// So many packets made a reader panic since the last such report; the last one with this
     /// message.
     Panicked {

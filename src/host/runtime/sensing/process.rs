@@ -23,6 +23,7 @@ use super::hep::{Complaints, Listener};
 use super::messages::{Counts, Order, Report, Settings};
 use crate::panics;
 use crate::runtime::clocks::Clocks;
+use crate::runtime::firewall::enforced::BlockUpdate;
 use crate::runtime::workers::channel::{Receiver, Sender};
 use crate::runtime::workers::job::Job;
 use crate::runtime::workers::worker::{Link, Starting};
@@ -69,6 +70,8 @@ struct Sensor {
     has_orders: Arc<AtomicBool>,
     clocks: Clocks,
     watched: Watched,
+    /// No block changes what a capture file holds.
+    is_playback: bool,
     findings: Vec<Finding>,
     guest_reports: HeldReports,
     next_report: Duration,
@@ -91,6 +94,7 @@ impl Sensor {
         settings.standing.apply(&mut engine, settings.now);
         Ok(Self {
             watched,
+            is_playback: false,
             engine,
             host,
             orders,
@@ -146,6 +150,7 @@ impl Sensor {
         }
         for order in self.orders.try_iter() {
             match order {
+                Order::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
                 Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
                 Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
                 Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
@@ -173,6 +178,9 @@ impl Sensor {
         self.engine.idle(now.wall, &mut self.findings);
         self.report_findings()?;
         self.report_counts(now.wall)?;
+        if let Some(lasts) = self.engine.take_pause_of_fast_path() {
+            self.host.send(&Report::PauseFastPath(lasts))?;
+        }
         if self.next_systems <= now.monotonic {
             self.next_systems = now.monotonic + SYSTEMS_EVERY;
             let (active, flooded) = (self.engine.systems(now.wall), self.engine.flooded(now.wall));
@@ -338,6 +346,7 @@ pub(crate) fn play_back() -> anyhow::Result<()> {
     rustix::stdio::dup2_stdin(starting.file.take().context("the host has passed no capture")?)?;
     let name = std::mem::take(&mut settings.file);
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
+    sensor.is_playback = true;
     let mut play = || {
         let mut file = PcapFile::open_as(Path::new("-"), Path::new(&name))?;
         while let Some(frame) = file.next().transpose()? {

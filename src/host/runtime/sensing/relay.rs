@@ -317,6 +317,7 @@ impl Relay {
                 shared.set_systems(&self.name(), active);
                 flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
             }
+            Report::PauseFastPath(lasts) if device.is_some() => actuator.pause_fast_path(lasts),
             Report::Counts(counts) => self.count(counts),
             Report::Signals(signals) => shared.calls.offer(signals),
             Report::Service(activities) => {
@@ -340,7 +341,7 @@ impl Relay {
                     tracing::error!(device, error, "the sensor has a problem");
                 }
             }
-            Report::Ended(_) => {}
+            Report::PauseFastPath(_) | Report::Ended(_) => {}
         }
     }
 

@@ -99,7 +99,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
     }
 
     /// Traffic that is not protected. A system may report to any host of the cluster.
-    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<Words>); 3] {
+    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<Words>); 4] {
         let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
         let listen = self.reports.filter(|address| has_address(*address));
         let others =
@@ -109,6 +109,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let own = listen.map(|listen| clues.reports(listen, now.wall));
         let all: Vec<_> = own.iter().chain(others).collect();
         [
+            (AlertKind::Unprotected, clues.blocks_warning(now.wall)),
             (AlertKind::Tls, clues.tls_warning(&all, now.wall)),
             (
                 AlertKind::Ports,

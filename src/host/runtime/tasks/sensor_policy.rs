@@ -24,6 +24,8 @@ const VICINITY_EVERY: Duration = Duration::from_secs(30);
 const PASSES_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of the machine's addresses that the sensors know; they search the list.
 const MAX_ADDRESSES: usize = 256;
+/// Maximum number of the allowlist's entries that the sensors know; each new policy copies them.
+const MAX_ALLOWED: usize = 16_384;
 
 pub(crate) struct SensorPolicy {
     pub(crate) host: Arc<HostHandle>,
@@ -93,6 +95,12 @@ impl BackgroundTask for SensorPolicy {
         let policy = Policy { vicinity: self.vicinity(), partitions: self.passes.0.clone(), ..policy };
         let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
         let guests = self.guests();
+        let allowlist = {
+            let views = self.host.views();
+            let allowed = views.denylist.allowed(self.host.clocks.now().wall);
+            allowed.map(|(network, _)| network).take(MAX_ALLOWED).collect()
+        };
+        let policy = Policy { allowlist, ..policy };
         let followed = self.sensors.service.follow(&self.host);
         self.sensors.set_policy(Policy { partners, no_partners, protected, followed, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.

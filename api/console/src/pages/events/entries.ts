@@ -194,6 +194,7 @@ export const KINDS = {
     'MailChosen',
     'AlertMailsChosen',
     'MailTested',
+    'MailTestRefused',
     'WebhookTested',
     'LoginMailOrdered',
     'MessagesQueued',

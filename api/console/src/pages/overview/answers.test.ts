@@ -51,6 +51,13 @@ test('each answer is that of the host, and has the list that proves it', () => {
   expect(all[1]?.troubles).toEqual([['2 servers have no replica', '/vps?only=no_copy']]);
 });
 
+test('messages that wait are a trouble, and lead to the outbox', () => {
+  const last = answers({ alerts: { ok: false, has_mail_server: true, waiting: 34 } }).at(-1);
+  const outbox = '/settings/notifications?part=outbox';
+  expect(last?.troubles).toEqual([['34 messages wait for the mail server or the webhook', outbox]]);
+  expect(last?.next).toEqual(['See the outbox', outbox]);
+});
+
 test('a blocked office is a trouble, although its server answers', () => {
   const [first] = answers({}, [], [{ kind: 'phones-blocked', subject: { id: 'v1' } } as Alert]);
   expect(first?.troubles).toEqual([['Some phones of 1 system are cut off', '/alerts']]);

@@ -23,6 +23,7 @@ export interface Answer {
 const CUT_OFF = /^(?:phones-(?:blocked|gone|not-back)|address-unreachable|system-silent)$/;
 const SYSTEMS = '/settings/endpoints';
 const MAIL = '/settings/notifications';
+const OUTBOX = `${MAIL}?part=outbox`;
 
 const sum = (counts: readonly (number | null)[]) => counts.reduce<number>((a, b) => a + (b ?? 0), 0);
 const when = (isSo: boolean, ...line: Line): Line[] => (isSo ? [line] : []);
@@ -133,7 +134,7 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
     question: 'alerts',
     // One test settles this, so it is worth a look.
     verdict: [tone === 'plain' ? 'warn' : tone, text],
-    troubles: [],
+    troubles: counted(alerts.waiting, say.waiting, OUTBOX),
     facts,
     next,
   });
@@ -145,6 +146,7 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
     const mail = when(first !== undefined, say.mailTo(visible(first ?? ''), more.length));
     return answer([...mail, ...when(alerts.webhook_accepted_at !== null, say.webhook)], say.seeMail, MAIL);
   }
+  if (alerts.waiting > 0) return answer([], say.seeOutbox, OUTBOX);
   if (has('webhook_unproven'))
     return answer([[say.webhookUnproven]], say.testWebhook, `${MAIL}?part=webhook`);
   if (!alerts.has_mail_server) return answer([[say.noMailServer]], say.setMail, MAIL);

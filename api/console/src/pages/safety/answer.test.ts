@@ -92,6 +92,7 @@ test('alerts name only the places that they are known to reach', () => {
     mail_accepted_at: '2026-01-02T03:04:05Z',
     has_webhook: false,
     webhook_accepted_at: null,
+    waiting: 0,
   };
   expect([
     alertsInWords(alerts, []),

@@ -84,7 +84,7 @@ export const alerts: Words['alerts'] = {
     ],
     unprotected: [
       (hosts) => `Eine Telefonanlage hinter ${hosts} ist nicht geschützt.`,
-      'Vielleicht umgehen ihre Pakete die Firewall. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts, und testen Sie neu.',
+      'Vielleicht umgehen ihre Pakete die Firewall. Prüfen Sie die Netzwerkgeräte in der Konfiguration des Hosts. An einem Mirror-Port kann ein Host nicht sperren.',
     ],
     untested: [
       (hosts) => `Der Schutz durch ${hosts} hat keinen Test bestanden.`,
@@ -264,7 +264,7 @@ export const alerts: Words['alerts'] = {
     ],
     'calls-failing': [
       (names) => `Anrufe bei ${names} schlagen fehl.`,
-      'Der Fehler liegt in der Telefonanlage. Prüfen Sie ihr Log, ihre Datenbank und ihre Platte.',
+      'Der Fehler liegt in der Telefonanlage. Prüfen Sie ihre Trunks, ihren Wählplan und ihr Log.',
     ],
     'carrier-failing': [
       (names) => `Ein Netzbetreiber von ${names} lehnt Anrufe ab oder antwortet nicht.`,

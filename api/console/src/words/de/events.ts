@@ -321,6 +321,7 @@ export const events: Words['events'] = {
     MailChosen: ({ of }) => `Die Auswahl der Mitteilungen für ${of('email')} wurde geändert.`,
     AlertMailsChosen: ({ of }) =>
       `${of('email')} erhält ${of('alerts') === 'true' ? '' : 'keine '}E-Mails über Alarme.`,
+    MailTestRefused: ({ of }) => `Der Mailserver „${of('server')}“ hat eine Test-E-Mail nicht angenommen.`,
     MailTested: ({ of }) => `Der Mailserver „${of('server')}“ hat eine Test-E-Mail angenommen.`,
     LoginMailOrdered: ({ of }) => `${of('email')} erhält Zugangsdaten per E-Mail.`,
     MessagesQueued: ({ of }) =>

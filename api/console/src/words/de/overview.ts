@@ -65,6 +65,8 @@ export const overview: Words['overview'] = {
   noRecipient: 'E-Mails sind ausgeschaltet oder haben keinen Empfänger',
   unproven: 'Der Mailserver hat noch keine E-Mail angenommen, oder keine seit einem Fehler',
   webhookUnproven: 'Der Webhook hat noch keine Nachricht angenommen, oder keine seit einem Fehler',
+  waiting: (n) => `${many(n, 'Nachricht wartet', 'Nachrichten warten')} auf Mailserver oder Webhook`,
+  seeOutbox: 'Postausgang ansehen',
   testWebhook: 'Webhook testen',
   setMail: 'Mailserver eintragen',
   setRecipients: 'Empfänger wählen',

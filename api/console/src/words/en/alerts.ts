@@ -70,7 +70,7 @@ const kinds = {
   ],
   unprotected: [
     (hosts) => `A telephone system behind ${hosts} is not protected.`,
-    'Its packets may bypass the firewall. Check the network devices in the host’s configuration, then test again.',
+    'Its packets may bypass the firewall. Check the network devices in the host’s configuration. A host on a mirror port cannot block.',
   ],
   untested: [
     (hosts) => `The protection by ${hosts} has not passed a test.`,
@@ -243,7 +243,7 @@ const kinds = {
   ],
   'registrations-failing': [
     (names) => `Registrations at ${names} fail.`,
-    'The fault is in the telephone system. Check its log, its database and its disk.',
+    'The fault is in the telephone system. Check its trunks, its dial plan and its log.',
   ],
   'calls-failing': [
     (names) => `Calls at ${names} fail.`,

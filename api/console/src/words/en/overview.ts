@@ -64,6 +64,8 @@ export const overview = {
   noRecipient: 'Mails are switched off, or have no recipient',
   unproven: 'The mail server has accepted no mail yet, or none since one failed',
   webhookUnproven: 'The webhook has accepted no message yet, or none since one failed',
+  waiting: (n: number) => `${many(n, 'message waits', 'messages wait')} for the mail server or the webhook`,
+  seeOutbox: 'See the outbox',
   testWebhook: 'Test the webhook',
   setMail: 'Set a mail server',
   setRecipients: 'Choose recipients',

@@ -2,6 +2,8 @@
 
 use log_format::outcomes::{OfficesGone, Outcome};
 use projections::alerts::{About, Affected, Fate, PhoneFacts, ServerCondition, ServerFacts, Side};
+use projections::host_status::Danger;
+use projections::readiness::AlertReach;
 
 use super::own::refusal;
 use super::scene::{filled, serving};
@@ -118,6 +120,67 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         let raised = troubles.into_iter().filter(|kind| scene.recorded(*kind).is_some());
         assert_eq!(Vec::from_iter(raised), alerts, "{troubles:?}");
     }
+}
+
+#[test]
+fn refused_calls_of_a_carrier_name_their_likely_cause() {
+    for (status, words) in [
+        (401, "with 401; probably no trunk matches the carrier's address"),
+        (403, "an access list denies it"),
+        (404, "its dial plan lacks the number"),
+        (488, "no codec or encryption in common"),
+        (503, "fails its calls with 503"),
+    ] {
+        let mut scene = Scene::new();
+        scene.outcomes().calls = Outcome::Fails(status);
+        scene.settle();
+        let alert = scene.recorded(AlertKind::CallsFailing).unwrap();
+        assert!(alert.text.contains(words), "{}", alert.text);
+    }
+}
+
+#[test]
+fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed() {
+    let mut scene = Scene::of(Cluster::mailing());
+    scene.settle();
+    let posts = |scene: &Scene| scene.cluster.world.views.mail.outbox.queue(Channel::Webhook).waiting().len();
+    let before = posts(&scene);
+    let trouble = "blocks have no effect at 10.1.0.7:5060".to_owned();
+    let danger = Danger { host: TWO, kind: AlertKind::Unprotected, trouble, remedy: String::new() };
+    scene.status().dangers.push(danger);
+    scene.look();
+    assert!(scene.recorded(AlertKind::Unprotected).is_some());
+    assert_eq!(posts(&scene), before + 1);
+}
+
+#[test]
+fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
+    let mut scene = Scene::of(Cluster::mailing());
+    let server = || "mail.example.net".to_owned();
+    let reach = |scene: &Scene| {
+        let reach = AlertReach::of(scene.shown());
+        (reach.accepted_at.is_some(), reach.waiting != 0, scene.listed(AlertKind::MessagesFailed).is_some())
+    };
+    scene.submit(ONE, MailTested { server: server() });
+    assert_eq!(reach(&scene), (true, false, false));
+    scene.submit(ONE, MailTestRefused { server: server() });
+    assert_eq!(reach(&scene), (false, false, false));
+    scene.submit(ONE, MailTested { server: server() });
+    scene.cluster.lose(THREE);
+    scene.look();
+    assert_eq!(reach(&scene), (true, false, false), "a mail that is not tried yet is no trouble");
+
+    let message = scene.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
+    let attempt = Attempt { message, number: 1, host: ONE };
+    let reason = Text::new(b"connection refused");
+    scene.submit(ONE, MessageClaimed { attempt });
+    scene.submit(ONE, MessageFailed { attempt, setback: FailureScope::Server, reason });
+    assert_eq!(reach(&scene), (false, true, true));
+    scene.cluster.world.pass(60);
+    let attempt = Attempt { number: 2, ..attempt };
+    scene.submit(ONE, MessageClaimed { attempt });
+    scene.submit(ONE, MessageSent { attempt });
+    assert_eq!(reach(&scene), (true, false, false));
 }
 
 #[test]

@@ -1,0 +1,366 @@
+//! Proves blocks by their effect: a telephone system that answers a blocked source is unprotected,
+//! whatever the kernel's table holds.
+//!
+//! Only responses are read, since the fast path hides the requests of a blocked source. A system
+//! may still owe responses to requests from before the block, and repeats some. So each transaction
+//! counts once, and a block has failed once it has more of them than the source had lately begun.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::coverage::Coverage;
+use super::setting::Origin;
+use super::{Engine, Sighting};
+use crate::detect::Subject;
+use crate::keyed::{Key, Purpose};
+use crate::table::Table;
+
+/// The most blocks of one address or one IPv6 /64 that are checked.
+const MAX_BLOCKS_OF_ONE: usize = 512;
+/// The most spared phones: as many as the kernel's two sets hold.
+const MAX_SPARED: usize = 262_144;
+/// The most transactions that are remembered, so that a repeated response does not count.
+const MAX_COUNTED: usize = 16_384;
+/// The most systems that are remembered as answering blocked sources.
+const MAX_SYSTEMS: usize = 256;
+/// Sources share 2 ^ 12 counters of requests. Sharing only makes a proof take longer.
+const SLOT_BITS: u32 = 12;
+/// A request is counted for at least so long, which is more than a response is repeated (64 x T1).
+const PERIOD: Duration = Duration::from_secs(40);
+/// Responses beyond the counted requests that prove nothing, since a capture can lose a frame.
+const SLACK: u32 = 3;
+/// From this age of a block on no earlier request is open, and so many responses are proof.
+const SETTLED_AFTER: Duration = Duration::from_secs(60);
+const SETTLED_ANSWERS: u32 = 2;
+/// A system reports a request when it reads it, which may be so long after its arrival.
+const REPORTS_LAG: Duration = Duration::from_secs(2);
+/// The kernel may end a block so much earlier than the sensor expects.
+const END_MARGIN: Duration = Duration::from_secs(10);
+/// A sensor learns of a release or an allowance after the kernel, so a proof waits for that news.
+const CONFIRMED_AFTER: Duration = Duration::from_secs(3);
+/// How long blocked sources are read because of a proof that is not confirmed.
+const DOUBT_LASTS: Duration = Duration::from_secs(30);
+
+/// Which packets of its source a block drops.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reach {
+    /// All signalling.
+    Signalling,
+    /// The same, by the denylist.
+    Denied,
+    /// The signalling of its whole IPv6 /64.
+    Network,
+    /// What goes to the cluster's SIP ports.
+    Sip,
+    /// What one port sends to those.
+    Port(u16),
+    /// What one port sends to this system.
+    PortAtSystem(u16, IpAddr),
+    /// What goes to this system from the address or its /64, except from spared phones.
+    AroundPhones(IpAddr),
+}
+
+/// A change of what the kernel drops.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BlockNews {
+    /// It drops a source for so long from now on.
+    Began(IpAddr, Reach, Duration),
+    /// It no longer does.
+    Ended(IpAddr, Reach),
+    /// It drops no single port of this source any more.
+    PortsEnded(IpAddr),
+    /// A phone passes the blocks at a system.
+    Spared(SocketAddr, IpAddr),
+    /// It no longer does.
+    NotSpared(SocketAddr, IpAddr),
+}
+
+impl BlockNews {
+    /// The most blocks that a sensor checks. Further ones are not proven.
+    pub const MOST: usize = 65_536;
+    /// How long a sensor remembers that a system has answered a blocked source.
+    pub const PROOF_LASTS: Duration = Duration::from_secs(3_600);
+}
+
+/// The ends of a response.
+#[derive(Clone, Copy)]
+struct Answer {
+    system: SocketAddr,
+    client: SocketAddr,
+    /// Whether the system's port is one of the cluster's SIP ports.
+    is_from_sip_port: bool,
+}
+
+struct Block {
+    source: IpAddr,
+    reach: Reach,
+    since: Timestamp,
+    until: Timestamp,
+    /// The source's recent requests at the first response, when all earlier frames have been read.
+    owed: Option<u32>,
+    answers: u32,
+    settled_answers: u32,
+}
+
+impl Block {
+    /// Counts a new transaction. Returns whether the block has failed.
+    fn count(&mut self, now: Timestamp) -> bool {
+        self.answers = self.answers.saturating_add(1);
+        if SETTLED_AFTER <= now.since(self.since) {
+            self.settled_answers = self.settled_answers.saturating_add(1);
+        }
+        self.owed.is_some_and(|owed| owed + SLACK < self.answers) || SETTLED_ANSWERS <= self.settled_answers
+    }
+}
+
+/// What all sources with one hash have in common. It spares other traffic any lookup.
+#[derive(Clone, Copy, Default)]
+struct Slot {
+    requests: u16,
+    earlier_requests: u16,
+    has_block: bool,
+}
+
+/// The kernel's blocks, and the responses that their sources have got all the same.
+pub(super) struct Effects {
+    key: Key,
+    slots: Box<[Slot]>,
+    period_began: Timestamp,
+    blocks: HashMap<Subject, Vec<Block>, Key>,
+    held: usize,
+    spared: HashSet<(SocketAddr, IpAddr), Key>,
+    counted: Table<u64, ()>,
+    /// The proofs that wait for their confirmation, by system.
+    waiting: BTreeMap<SocketAddr, (Answer, Timestamp)>,
+    /// The systems that answer blocked sources, each with the time until which that is assumed.
+    answering: BTreeMap<IpAddr, Timestamp>,
+    /// For how long the fast path should pause, by the proofs since the host was last told.
+    pause: Option<Duration>,
+}
+
+impl Effects {
+    pub(super) fn new(key: Key) -> Self {
+        Self {
+            key,
+            slots: vec![Slot::default(); 1 << SLOT_BITS].into(),
+            period_began: Timestamp::ZERO,
+            blocks: HashMap::with_hasher(key),
+            held: 0,
+            spared: HashSet::with_hasher(key),
+            counted: Table::new(MAX_COUNTED, key),
+            waiting: BTreeMap::new(),
+            answering: BTreeMap::new(),
+            pause: None,
+        }
+    }
+
+    #[inline(always)]
+    fn slot(&mut self, source: IpAddr) -> Option<&mut Slot> {
+        let hash = Subject::of(source).number().wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.slots.get_mut((hash >> (u64::BITS - SLOT_BITS)) as usize)
+    }
+
+    #[inline(always)]
+    pub(super) fn count_request(&mut self, source: IpAddr) {
+        if let Some(slot) = self.slot(source) {
+            slot.requests = slot.requests.saturating_add(1);
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn may_be_blocked(&mut self, source: IpAddr) -> bool {
+        self.held != 0 && self.slot(source).is_some_and(|slot| slot.has_block)
+    }
+
+    /// Whether packets of blocked sources are known to reach this system.
+    #[inline]
+    pub(super) fn is_reached(&self, system: IpAddr) -> bool {
+        self.answering.contains_key(&system)
+    }
+
+    fn follow(&mut self, news: BlockNews, now: Timestamp) {
+        match news {
+            BlockNews::Began(source, reach, lasts) => self.begin(source, reach, now, now.after(lasts)),
+            BlockNews::Ended(source, reach) => self.end(source, |own| own == reach),
+            BlockNews::PortsEnded(source) => self.end(source, |own| matches!(own, Reach::Port(_))),
+            BlockNews::Spared(phone, system) if self.spared.len() < MAX_SPARED => {
+                self.spared.insert((phone, system));
+            }
+            BlockNews::Spared(..) => {}
+            BlockNews::NotSpared(phone, system) => _ = self.spared.remove(&(phone, system)),
+        }
+    }
+
+    fn begin(&mut self, source: IpAddr, reach: Reach, now: Timestamp, until: Timestamp) {
+        let is_full = BlockNews::MOST <= self.held;
+        if is_full && !self.blocks.contains_key(&Subject::of(source)) {
+            return;
+        }
+        if let Some(slot) = self.slot(source) {
+            slot.has_block = true;
+        }
+        let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
+        let new = Block { source, reach, since: now, until, owed: None, answers: 0, settled_answers: 0 };
+        let has_room = !is_full && blocks.len() < MAX_BLOCKS_OF_ONE;
+        match blocks.iter_mut().find(|block| block.source == source && block.reach == reach) {
+            Some(known) if now < known.until => known.until = until,
+            Some(ended) => *ended = new,
+            None if has_room => {
+                blocks.push(new);
+                self.held += 1;
+            }
+            None => {}
+        }
+    }
+
+    fn end(&mut self, source: IpAddr, is_meant: impl Fn(Reach) -> bool) {
+        let Some(blocks) = self.blocks.get_mut(&Subject::of(source)) else { return };
+        self.held -= blocks.extract_if(.., |block| block.source == source && is_meant(block.reach)).count();
+        if blocks.is_empty() {
+            self.blocks.remove(&Subject::of(source));
+        }
+    }
+
+    /// A block that stays keeps its age and its counts.
+    fn replace(&mut self, all: &[BlockNews], now: Timestamp) {
+        let mut before = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
+        self.held = 0;
+        self.spared.clear();
+        self.slots.iter_mut().for_each(|slot| slot.has_block = false);
+        for news in all {
+            if let BlockNews::Began(source, reach, _) = *news
+                && self.held < BlockNews::MOST
+                && let Some(earlier) = before.get_mut(&Subject::of(source))
+                && let Some(place) = earlier.iter().position(|own| own.source == source && own.reach == reach)
+            {
+                let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
+                blocks.push(earlier.swap_remove(place));
+                self.held += 1;
+            }
+            self.follow(*news, now);
+        }
+    }
+
+    /// The block that should have dropped the request to which this is the response.
+    fn block_of(&mut self, answer: Answer, now: Timestamp) -> Option<&mut Block> {
+        let Answer { system, client, is_from_sip_port } = answer;
+        let is_spared = || MAX_SPARED <= self.spared.len() || self.spared.contains(&(client, system.ip()));
+        let covers = |block: &Block| {
+            let is_source = block.source == client.ip();
+            match block.reach {
+                Reach::Signalling | Reach::Denied => is_source,
+                Reach::Network => true,
+                Reach::Sip => is_source && is_from_sip_port,
+                Reach::Port(port) => is_source && port == client.port() && is_from_sip_port,
+                Reach::PortAtSystem(port, at) => is_source && port == client.port() && at == system.ip(),
+                Reach::AroundPhones(at) => at == system.ip() && !is_spared(),
+            }
+        };
+        let blocks = self.blocks.get_mut(&Subject::of(client.ip()))?;
+        blocks
+            .iter_mut()
+            .find(|block| block.since <= now && now.after(END_MARGIN) < block.until && covers(block))
+    }
+
+    /// Counts a response that a block should have prevented. Returns whether that block has failed.
+    fn count(&mut self, answer: Answer, transaction: u64, origin: Origin, now: Timestamp) -> bool {
+        let slot = self.slot(answer.client.ip()).copied().unwrap_or_default();
+        let is_repeated = self.counted.get(&transaction).is_some();
+        self.counted.insert(transaction, ());
+        let Some(block) = self.block_of(answer, now) else { return false };
+        block.owed.get_or_insert(u32::from(slot.requests) + u32::from(slot.earlier_requests));
+        let may_be_earlier = matches!(origin, Origin::Report { .. }) && now.since(block.since) < REPORTS_LAG;
+        !is_repeated && !may_be_earlier && block.count(now)
+    }
+
+    fn forget_old(&mut self, now: Timestamp) {
+        self.answering.retain(|_, until| now < *until);
+        if PERIOD <= now.since(self.period_began) {
+            self.period_began = now;
+            self.slots.iter_mut().for_each(|slot| slot.earlier_requests = std::mem::take(&mut slot.requests));
+        }
+    }
+}
+
+impl Engine {
+    /// Follows changes that the kernel has taken, by a clock that shows `at` now.
+    pub fn follow_blocks(&mut self, changes: &[BlockNews], at: Timestamp) {
+        let now = self.timeline.at(at);
+        changes.iter().for_each(|news| self.effects.follow(*news, now));
+    }
+
+    /// The kernel holds these blocks and spared phones, and no others.
+    pub fn replace_blocks(&mut self, all: &[BlockNews], at: Timestamp) {
+        let now = self.timeline.at(at);
+        self.effects.replace(all, now);
+    }
+
+    /// For how long nothing should drop packets before the sensor sees them, if a system has answered
+    /// a blocked source since the last call. The sensor may get only copies of that system's packets.
+    pub const fn take_pause_of_fast_path(&mut self) -> Option<Duration> {
+        self.effects.pause.take()
+    }
+
+    /// Examines a final response to a source that may be blocked.
+    #[inline(never)]
+    pub(super) fn check_effect(&mut self, sighting: &Sighting<'_, '_>, status: u16, origin: Origin) {
+        let Sighting { message, path, source_port, seen, .. } = *sighting;
+        let Some(cseq) = message.cseq() else { return };
+        // A call from before the block may ring for minutes. These responses come at once.
+        let is_prompt = cseq.method != b"INVITE" || matches!(status, 401 | 403 | 404 | 407 | 484);
+        let answer = Answer {
+            system: SocketAddr::new(path.victim, path.victim_port),
+            client: SocketAddr::new(path.source, source_port),
+            is_from_sip_port: self.setting.sip.has(path.victim_port),
+        };
+        if !is_prompt || seen.is_tunnelled || !self.should_be_dropped(answer, seen.now) {
+            return;
+        }
+        let hash = self.key.hash(Purpose::Transaction).address(path.source).number(cseq.number);
+        let hash = hash.bytes(message.call_id().unwrap_or_default());
+        let transaction = hash.bytes(message.branch().unwrap_or_default()).finish();
+        if self.effects.count(answer, transaction, origin, seen.now) {
+            if self.effects.waiting.len() < MAX_SYSTEMS {
+                self.effects.waiting.entry(answer.system).or_insert((answer, seen.now));
+            }
+            self.read_blocked_sources(path.victim, DOUBT_LASTS, seen.now);
+        }
+    }
+
+    /// Has the packets of blocked sources to this system analysed for some time.
+    fn read_blocked_sources(&mut self, system: IpAddr, lasts: Duration, now: Timestamp) {
+        if self.effects.answering.len() < MAX_SYSTEMS || self.effects.is_reached(system) {
+            let until = self.effects.answering.entry(system).or_insert(now);
+            *until = now.after(lasts).max(*until);
+        }
+        // A server's root can send any response, and must not slow down its host's firewall.
+        if !self.servers.has(system) {
+            self.effects.pause = self.effects.pause.max(Some(lasts));
+        }
+    }
+
+    fn should_be_dropped(&mut self, answer: Answer, now: Timestamp) -> bool {
+        let source = answer.client.ip();
+        self.effects.block_of(answer, now).is_some()
+            && !self.setting.is_never(source)
+            && !self.setting.is_allowed(source)
+            && !self.setting.is_on_allowlist(source)
+            && !self.setting.policy.partitions.lets_through(source, answer.system.ip())
+    }
+
+    /// Reports the proofs whose blocks have stayed in force.
+    pub(super) fn confirm_effects(&mut self, now: Timestamp) {
+        self.effects.forget_old(now);
+        let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| CONFIRMED_AFTER <= now.since(*at);
+        for (system, (answer, _)) in Vec::from_iter(self.effects.waiting.extract_if(.., is_due)) {
+            if self.should_be_dropped(answer, now) {
+                self.clues.note(Coverage::AnswersBlocked(system));
+                self.read_blocked_sources(system.ip(), BlockNews::PROOF_LASTS, now);
+            }
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Judges the calls that carriers bring to a system.
+//!
+//! A carrier has no password for its customer, so a challenge that it does not answer is a refusal.
+//! And every trunk delivers some calls to numbers that are not in use, which are no fault.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use log_format::time::Timestamp;
+
+use super::activity::Attempt;
+use super::ids::Id;
+use super::refusals::Refusals;
+
+/// How long a challenge waits for the same call with credentials, which a machine sends at once.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
+/// The most challenges that wait. A few in a row are a failure already.
+const MAX_CHALLENGES: usize = 64;
+
+/// What a system's response to a carrier's call says about the system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Response {
+    /// The call has reached its callee, who may be busy.
+    Taken,
+    /// It asks for a password.
+    Challenge,
+    /// It finds no callee: the number is unknown to it, or its phones are away.
+    NoCallee,
+    /// It fails, or cannot reach the callee.
+    Fault,
+    /// It does not want the call.
+    Refusal,
+    /// A person has not answered or has declined, or the carrier is to try again.
+    Neutral,
+}
+
+impl Response {
+    pub(super) const fn of(status: u16) -> Self {
+        match status {
+            ..300 | 486 | 600 => Self::Taken,
+            401 | 407 => Self::Challenge,
+            404 | 410 | 484 | 485 | 604 => Self::NoCallee,
+            408 | 500..=599 => Self::Fault,
+            // 433 turns away only anonymous callers, as the system's owner has chosen.
+            422 | 433 | 480 | 487 | 491 => Self::Neutral,
+            400..=499 | 606 => Self::Refusal,
+            _ => Self::Neutral,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Challenge {
+    call: Id,
+    cseq: u32,
+    party: Id,
+    status: u16,
+    at: Timestamp,
+}
+
+/// What is needed for a moment to tell which calls count as refused.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Incoming {
+    /// The oldest first.
+    challenges: VecDeque<Challenge>,
+    /// The last caller of a number that is not known as the system's.
+    last_misdialler: Option<Id>,
+}
+
+impl Incoming {
+    /// Judges a call that was not taken. `is_proven`: the system itself has used that carrier.
+    pub(super) fn refused(&mut self, attempt: &Attempt, is_proven: bool, row: &mut Refusals, now: Timestamp) {
+        let Attempt { call, cseq, caller, callee, status, .. } = *attempt;
+        match Response::of(status) {
+            Response::Challenge if self.challenges.len() < MAX_CHALLENGES => {
+                // No caller is the reason why a system challenges its own carrier.
+                let party = if is_proven { call } else { caller };
+                self.challenges.push_back(Challenge { call, cseq, party, status, at: now });
+            }
+            // Neither many callers of one wrong number nor one caller of many make a failure.
+            Response::NoCallee if attempt.is_to_other_number => {
+                let former = self.last_misdialler.replace(caller);
+                if former != Some(caller) {
+                    row.refused(callee, status, now);
+                }
+            }
+            Response::NoCallee | Response::Fault | Response::Refusal => row.refused(caller, status, now),
+            Response::Taken | Response::Challenge | Response::Neutral => {}
+        }
+    }
+
+    /// A call has come again with credentials. A copy of that request answers no later challenge.
+    pub(super) fn authenticates(&mut self, call: Id, cseq: u32) {
+        self.challenges.retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
+    }
+
+    /// Counts the challenges that were not answered. Call it only when all facts up to `now` are in.
+    pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
+        let due = self.challenges.iter().take_while(|own| ANSWERED_WITHIN <= now.since(own.at)).count();
+        for Challenge { party, status, at, .. } in self.challenges.drain(..due) {
+            row.refused(party, status, at);
+        }
+    }
+}
