@@ -128,6 +128,8 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     });
 
     check_unprotected_traffic(&cluster);
+    deny_new_address(&cluster, "10.77.0.121");
+    assert!(!is_answered(&cluster, "10.77.0.121"));
 
     output_of(&mut cluster.palisade(Place::Host2, &["cluster", "exclude", "host1", "--note", "repairs"]));
     let watches = || cluster.status(Place::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
@@ -144,6 +146,10 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
     output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "block"]));
     wait_until("the hosts block again", || cluster.is_whole());
+
+    let status =
+        |cluster: &WireCluster| ended(cluster.palisade(Place::Host3, &["status"]).output().unwrap()).1;
+    assert!(!status(&cluster).contains("no effect"), "a block that works proves no failure");
 
     // Another program keeps emptying the table.
     let flush = "while :; do nft flush table netdev palisade; done";
@@ -163,6 +169,44 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let (code, said) = selftest(&cluster, Place::Host1, &[]);
     let is_open = says(&said, SYSTEMS[0], "NOT protected") && said.contains("firewall.devices");
     assert!(code == Some(1) && is_open, "{said}");
+
+    deny_new_address(&cluster, "10.77.0.122");
+    wait_until("another host says that the block has no effect", || {
+        assert!(is_answered(&cluster, "10.77.0.122"));
+        let status = status(&cluster);
+        says(&status, "- host1", "blocks have no effect at 10.77.0.20:5060")
+            && status.contains("dropped on 2 of 3 hosts; on 1 a telephone system still answers them")
+    });
+}
+
+/// Gives the wire an address, and puts that on the denylist.
+fn deny_new_address(cluster: &WireCluster, source: &str) {
+    let mut ip = Command::new("ip");
+    ip.args(["-n", &cluster.network.name(Place::Wire), "address", "add"]);
+    output_of(ip.args([&format!("{source}/24"), "dev", "br0"]));
+    output_of(&mut cluster.palisade(Place::Host1, &["deny", source]));
+    wait_until("the kernel holds the address", || {
+        let mut nft = cluster.network.run_in(Place::Host1, "/usr/sbin/nft");
+        output_of(nft.args(["list", "set", "netdev", "palisade", "denied4"])).contains(source)
+    });
+}
+
+/// Whether the bridged guest answers twenty requests from an address of the wire.
+fn is_answered(cluster: &WireCluster, source: &'static str) -> bool {
+    let ask = move || {
+        let socket = UdpSocket::bind((source, 0)).unwrap();
+        let own = socket.local_addr().unwrap();
+        socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+        (0..20).all(|number| {
+            let request = format!(
+                "OPTIONS sip:pbx SIP/2.0\r\nVia: SIP/2.0/UDP {own};branch=z9hG4bK{number}\r\n\
+                 From: <sip:1@pbx>;tag=1\r\nTo: <sip:1@pbx>\r\nCall-ID: {number}@{own}\r\nCSeq: 1 OPTIONS\r\n\r\n"
+            );
+            socket.send_to(request.as_bytes(), SYSTEMS[0]).unwrap();
+            socket.recv(&mut [0; 1_024]).is_ok()
+        })
+    };
+    thread_in(&cluster.network, Place::Wire, ask).join().unwrap()
 }
 
 /// The guest answers on another port, and has a phone that uses TLS. Another host names both.

@@ -68,7 +68,8 @@ fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
         return Vec::new();
     }
     let is_entrance = |link: &&Link| link.forwards && link.master.is_none() && link.kind != Kind::Loopback;
-    links.iter().filter(is_entrance).filter(|link| !is_named(link) && !link.is_tunnelled).collect()
+    let leads_out = |link: &&Link| !link.is_tunnelled && !is_behind_routes(link, links);
+    links.iter().filter(is_entrance).filter(leads_out).filter(|link| !is_named(link)).collect()
 }
 
 impl Coverage {
@@ -259,6 +260,7 @@ mod tests {
     fn a_bridge_without_a_way_out_brings_the_devices_that_route_to_it() {
         let mut links = hypervisor();
         links.extend([link(8, "docker0", Kind::Bridge, 0), link(9, "veth1", Kind::Other, 8)]);
+        links.push(link(10, "docker1", Kind::Bridge, 0));
         assert_eq!(names(&Coverage::of(&on(&["docker0"]), &links).hooked), ["docker0", "veth1"]);
         links.iter_mut().for_each(|link| link.forwards = true);
         let coverage = Coverage::of(&on(&["docker0"]), &links);
@@ -266,7 +268,7 @@ mod tests {
         assert_eq!(names(&coverage.hooked), ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]);
         let bridged = Coverage::of(&on(&["vmbr0"]), &links);
         assert_eq!(names(&bridged.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
-        assert_eq!(names(&bridged.inner), ["docker0"]);
+        assert_eq!(names(&bridged.inner), ["docker0", "docker1"]);
     }
 
     #[test]
