@@ -562,9 +562,12 @@ pub enum EngineResponse {
     Started(Running),
     /// The server has stayed up in [`EngineRequest::TestBoot`].
     Tried {
-        /// Whether the server answered an OPTIONS request on port 5060.
+        /// Whether the server has passed its check, if only from nearby.
         answers_sip: bool,
     },
+    /// The server has stayed up in [`EngineRequest::TestBoot`], and passed its check on the phones'
+    /// way.
+    Reached,
     /// The server is stopped; `None` if it was not running before the request.
     Stopped(Option<Stop>),
     /// The leases are in force.

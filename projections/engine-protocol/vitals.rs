@@ -251,6 +251,8 @@ pub enum Ask {
     },
     /// A line for `/bin/sh -c` in a container, which must exit with 0.
     Command(String),
+    /// Whether the gateway of this card answers a container's ARP or neighbour discovery.
+    Gateway(NicConfig),
 }
 
 impl Ask {
@@ -267,10 +269,40 @@ impl Ask {
 /// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// The server has answered.
+    /// The server has answered. SIP has taken the phones' way: through its port, from outside its
+    /// subnet.
     Answered,
     /// The server has not answered in time, or its command has failed.
     Silent,
     /// The server could not be asked: it does not run, or this host cannot put the question.
     Unknown,
+    /// The PBX has answered SIP only from nearby: a container from its own address, a machine from
+    /// that of its gateway. It may drop strangers, or no phone may reach it.
+    Nearby,
+    /// Like [`Self::Nearby`], for a container that asks for its gateway in vain. A network whose
+    /// phones are all in its subnet may have none.
+    WithoutGateway,
+}
+
+impl crate::EngineResponse {
+    /// The result of a test boot, or of a snapshot, whose server has given this reply.
+    pub const fn of_reply(reply: Reply) -> Self {
+        match reply {
+            Reply::Answered => Self::Reached,
+            Reply::Nearby | Reply::WithoutGateway => Self::Tried { answers_sip: true },
+            Reply::Silent | Reply::Unknown => Self::Tried { answers_sip: false },
+        }
+    }
+}
+
+impl Reply {
+    /// Whether the server has answered on any way.
+    pub const fn is_alive(self) -> bool {
+        matches!(self, Self::Answered) || self.is_only_nearby()
+    }
+
+    /// Whether the server has answered, but not on the phones' way.
+    pub const fn is_only_nearby(self) -> bool {
+        matches!(self, Self::Nearby | Self::WithoutGateway)
+    }
 }

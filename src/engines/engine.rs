@@ -173,8 +173,12 @@ pub(crate) trait Guest: Send + Sync {
 
     fn has_ended(&self) -> bool;
 
-    /// Prepares a server that is on no bridge for questions. Returns whether it can be asked.
-    fn open_isolated_network(&self, card: Option<&NicConfig>) -> Result<bool, Problem>;
+    /// Prepares a server that is on no bridge for questions. Returns the network namespace that has
+    /// its port.
+    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem>;
+
+    /// Gives a container's cards the addresses and default routes that they were given and lack now.
+    fn restore_network(&self) -> Result<(), Problem>;
 
     /// The CPU time that the server has used since its start.
     fn processor_time(&self) -> Option<Duration>;

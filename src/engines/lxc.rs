@@ -21,11 +21,13 @@ mod live;
 pub(crate) mod log;
 mod lxcfs;
 mod mounts;
+pub(crate) mod network_losses;
 pub(crate) mod report_socket;
 mod seccomp;
 pub(crate) mod user_limits;
 
 use std::fs::{self, File};
+use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -38,7 +40,8 @@ pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
-use crate::network::netlink::Link;
+use crate::network::netlink::{self, Link};
+use crate::network::sip::private_link;
 use crate::network::{self, announcements, filter, ports};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
@@ -314,8 +317,20 @@ impl Guest for Container {
         self.monitor.has_ended()
     }
 
-    fn open_isolated_network(&self, _: Option<&NicConfig>) -> Result<bool, Problem> {
-        Ok(true)
+    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
+        self.monitor.in_network(|| {
+            let links = netlink::links().doing("list the server's ports")?;
+            let port = self.ports(&links)?.into_iter().next();
+            private_link::open_isolated(
+                &port.ok_or_else(|| failed("the server has no interface"))?.name,
+                card,
+            )
+        })?;
+        self.monitor.network().map(OwnedFd::from).doing("find the container's network")
+    }
+
+    fn restore_network(&self) -> Result<(), Problem> {
+        self.restore_addresses_and_routes()
     }
 
     fn processor_time(&self) -> Option<Duration> {

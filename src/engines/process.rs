@@ -20,6 +20,8 @@ use crate::{program, records};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The milliseconds in one clock tick of /proc, on every supported architecture.
 pub(crate) const TICK_MILLIS: u64 = 10;
+/// The most processes of a server that one look at its threads visits.
+const MAX_DESCENDANTS: usize = 1_024;
 /// The flag `PF_FORKNOEXEC` in `/proc/PID/stat`.
 const FORKED_WITHOUT_EXEC: u64 = 0x40;
 
@@ -34,6 +36,7 @@ pub(crate) struct Process {
 pub(crate) struct Stat {
     pub(crate) name: String,
     is_dead: bool,
+    is_active: bool,
     pub(crate) parent: u32,
     pub(crate) session: u32,
     /// Whether the process has started a program since it was forked.
@@ -118,6 +121,24 @@ impl Process {
         all.filter_map(|entry| open(entry.file_name().to_str()?)).filter(is_child).collect()
     }
 
+    /// Whether a thread of the process or of a descendant runs, or waits for a processor or a disk.
+    pub(crate) fn is_any_thread_active(&self) -> bool {
+        let mut waiting = self.children();
+        let mut is_active = self.has_active_thread();
+        for _ in 0..MAX_DESCENDANTS {
+            let Some(process) = waiting.pop().filter(|_| !is_active) else { break };
+            is_active = process.has_active_thread();
+            waiting.extend(process.children());
+        }
+        is_active
+    }
+
+    fn has_active_thread(&self) -> bool {
+        let threads = fs::read_dir(self.path("task")).into_iter().flatten().flatten();
+        let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+        stats.any(|text| Stat::parse(&text).is_some_and(|stat| stat.is_active))
+    }
+
     /// Sends a signal. A process that has ended is no error.
     pub(crate) fn signal(&self, number: i32) {
         if let Some(signal) = Signal::from_named_raw(number) {
@@ -161,6 +182,7 @@ impl Stat {
         Some(Self {
             name: name.to_owned(),
             is_dead: matches!(*fields.first()?, "Z" | "X"),
+            is_active: matches!(*fields.first()?, "R" | "D"),
             parent: field(4)?.try_into().ok()?,
             session: field(6)?.try_into().ok()?,
             has_called_exec: field(9)? & FORKED_WITHOUT_EXEC == 0,

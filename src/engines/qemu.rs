@@ -35,6 +35,7 @@ mod uefi;
 pub mod virtualization;
 
 use std::ffi::OsString;
+use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -57,6 +58,7 @@ use crate::engine::{
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
+use crate::network::sip::private_link;
 use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
@@ -485,14 +487,14 @@ impl Guest for Machine {
         self.process.has_ended()
     }
 
-    fn open_isolated_network(&self, card: Option<&NicConfig>) -> Result<bool, Problem> {
-        let Some(card) = card else { return Ok(false) };
-        self.process.in_network(|| {
-            let tap = ports::tap_name(&self.place.name, 0);
-            network::add_gateway_address(&tap, card)?;
-            network::ip(&format!("link set dev {tap} up"))?;
-            network::ip(&format!("route replace {} dev {tap}", card.address.addr())).map(|_| true)
-        })
+    fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
+        let tap = ports::tap_name(&self.place.name, 0);
+        self.process.in_network(|| private_link::open_isolated(&tap, card))?;
+        self.process.network().map(OwnedFd::from).doing("find the machine's network")
+    }
+
+    fn restore_network(&self) -> Result<(), Problem> {
+        Ok(())
     }
 
     fn processor_time(&self) -> Option<Duration> {

@@ -2,6 +2,7 @@
 //! administrator added by hand are kept, and so are phone calls on unchanged addresses.
 
 use std::fs;
+use std::net::IpAddr;
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Container;
 use super::config::{Card, LiveSettings};
+use super::network_losses::Losses;
 use crate::engine::Guest;
 use crate::network::filter::PortFiles;
 use crate::network::{ip, netlink, ports};
@@ -92,6 +94,26 @@ impl Container {
         note(&wanted, true)
     }
 
+    /// Adds what the cards lack of their settings. A default route of the guest's own stays.
+    pub(super) fn restore_addresses_and_routes(&self) -> Result<(), Problem> {
+        let init = self.init().ok_or_else(|| failed("the container has ended"))?;
+        let cards = self.current_settings().unwrap_or_default().cards;
+        let addresses = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
+        let losses = Losses::of(init.id(), &addresses).unwrap_or_default();
+        init.in_network(|| {
+            let mut outcome = Ok(());
+            for card in &cards {
+                for address in card.addresses.iter().filter(|own| losses.addresses.contains(&own.addr())) {
+                    outcome = outcome.and(add_address(&card.name, *address));
+                }
+                for gateway in card.gateways.iter().filter(|own| losses.lacks_route_via(**own)) {
+                    outcome = outcome.and(set_default_route("add", card, *gateway));
+                }
+            }
+            outcome
+        })
+    }
+
     /// Removes and adds network cards, and returns the cards that were kept. Ports are matched with
     /// cards by order, so cards after a new one are replaced too, and all cards if the counts
     /// differ.
@@ -147,9 +169,7 @@ fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), P
         ip(&format!("link set dev {name} address {} up", config.mac))?;
     }
     for address in &card.addresses {
-        let more = if matches!(address, IpNet::V4(_)) { "broadcast +" } else { "nodad" };
-        let refused = |problem| failed(format!("the server does not take the address {address}: {problem}"));
-        ip(&format!("address replace {address} {more} dev {name}")).map_err(refused)?;
+        add_address(name, *address)?;
     }
     for address in old.addresses.iter().filter(|address| !card.addresses.contains(address)) {
         // Without this setting, deleting a subnet's primary address also deletes its secondaries.
@@ -168,8 +188,17 @@ fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), P
 /// Adds a default route for each gateway that the card did not have before.
 fn add_default_routes(old: &Card, card: &Card) -> Result<(), Problem> {
     let mut new = card.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
-    new.try_for_each(|gateway| {
-        let on_link = if card.addresses.iter().any(|own| own.contains(gateway)) { "" } else { " onlink" };
-        ip(&format!("route replace default via {gateway} dev {}{on_link}", card.name)).map(drop)
-    })
+    new.try_for_each(|gateway| set_default_route("replace", card, *gateway))
+}
+
+fn add_address(card_name: &str, address: IpNet) -> Result<(), Problem> {
+    let more = if matches!(address, IpNet::V4(_)) { "broadcast +" } else { "nodad" };
+    let refused = |problem| failed(format!("the server does not take the address {address}: {problem}"));
+    ip(&format!("address replace {address} {more} dev {card_name}")).map(drop).map_err(refused)
+}
+
+/// `verb` is that of `ip route`.
+fn set_default_route(verb: &str, card: &Card, gateway: IpAddr) -> Result<(), Problem> {
+    let on_link = if card.addresses.iter().any(|own| own.contains(&gateway)) { "" } else { " onlink" };
+    ip(&format!("route {verb} default via {gateway} dev {}{on_link}", card.name)).map(drop)
 }

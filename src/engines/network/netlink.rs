@@ -56,7 +56,9 @@ const RTN_UNICAST: u8 = 1;
 const RTM_F_CLONED: u32 = 0x200;
 const NDA_DST: u16 = 1;
 const NDA_LLADDR: u16 = 2;
+const NUD_INCOMPLETE: u16 = 1;
 const NUD_REACHABLE: u16 = 2;
+const NUD_FAILED: u16 = 0x20;
 const NETNSA_NSID: u16 = 1;
 const NETNSA_FD: u16 = 3;
 /// Selects the type in a netlink attribute's type field; the two highest bits are flags.
@@ -172,7 +174,7 @@ pub(super) fn new_attribute(kind: u16, value: &[u8]) -> Vec<u8> {
 }
 
 /// The entries of the neighbour tables of IPv4 and IPv6 that have a MAC address.
-pub(super) fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
+pub(crate) fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
     query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;
         let mac = attribute(attributes, NDA_LLADDR)?.try_into().ok().map(Mac)?;
@@ -180,7 +182,16 @@ pub(super) fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
     })
 }
 
-/// Those of one interface, each with whether it has lately answered a request of this host.
+/// The neighbours that were asked for, and have not answered.
+pub(crate) fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
+    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+        let address = parse_prefix(attribute(body.get(NEIGHBOUR_BYTES..)?, NDA_DST)?, 0)?.addr();
+        let state = u16::from_ne_bytes(*body.get(8..)?.first_chunk()?);
+        (state & (NUD_INCOMPLETE | NUD_FAILED) != 0).then_some(address)
+    })
+}
+
+/// The neighbours on one interface, each with whether it has lately answered a request of this host.
 pub(super) fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
     query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;

@@ -3,6 +3,7 @@
 pub(crate) mod private_link;
 pub(crate) mod round;
 pub(crate) mod standby;
+pub(crate) mod way;
 
 use std::net::SocketAddr;
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use serde::{Deserialize, Serialize};
+
 use super::netlink::{NLM_F_DUMP, attributes, query};
 
 // These constants are from rtnetlink(7) and `linux/if_link.h`.
@@ -13,7 +15,7 @@ const MESSAGE_BYTES: usize = 12;
 
 /// The bytes that have passed an interface, as the host sees them: a server's port receives what
 /// the server sends.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Traffic {
     pub(crate) received_bytes: u64,
     pub(crate) sent_bytes: u64,

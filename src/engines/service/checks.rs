@@ -161,6 +161,7 @@ fn check_questions(questions: &[Question]) -> Result<(), Problem> {
     // A command is checked where it runs, so that a bad one costs no other server its reply.
     questions.iter().try_for_each(|question| match &question.ask {
         Ask::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
+        Ask::Gateway(card) => check_card(card),
         Ask::Command(_) => Ok(()),
     })
 }

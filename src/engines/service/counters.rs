@@ -11,7 +11,7 @@ use engine_protocol::Counters;
 use log_format::ids::VpsId;
 
 use super::{Service, guest, spawn_background};
-use crate::engine::Guest;
+use crate::engine::{Guest, InstanceDir};
 use crate::network::netlink::{self, Link};
 use crate::network::traffic::{self, Traffic};
 
@@ -29,8 +29,8 @@ impl Service {
         let (links, traffic) =
             (netlink::links().unwrap_or_default(), traffic::of_links().unwrap_or_default());
         let read = |vps: &VpsId| {
-            let running =
-                guest(&self.places.of(*vps)).map(|guest| of_guest(guest.as_ref(), &links, &traffic));
+            let place = self.places.of(*vps);
+            let running = guest(&place).map(|guest| self.of_guest(&place, guest.as_ref(), &links, &traffic));
             let volume = self.meters.last_size(*vps).and_then(|(_, volume)| volume);
             let (disk_bytes, volume_bytes) =
                 (volume.and_then(|own| own.size.referenced_bytes), volume.map(|own| own.for_quota));
@@ -51,19 +51,30 @@ impl Service {
         let in_time = due.into_iter().take_while(|_| began.elapsed() < LONGEST_ROUND);
         in_time.for_each(|(_, vps)| self.count_size(vps));
     }
-}
 
-fn of_guest(guest: &dyn Guest, links: &[Link], traffic: &BTreeMap<u32, Traffic>) -> Counters {
-    let ports = guest.ports(links).ok().filter(|_| !links.is_empty());
-    let sum = |count: fn(&Traffic) -> u64| {
-        ports.as_ref()?.iter().try_fold(0_u64, |sum, port| sum.checked_add(count(traffic.get(&port.number)?)))
-    };
-    Counters {
-        cpu_micros: guest.processor_time().and_then(|time| time.as_micros().try_into().ok()),
-        memory_bytes: guest.memory_bytes(),
-        disk_bytes: None,
-        volume_bytes: None,
-        received_bytes: sum(|port| port.sent_bytes),
-        sent_bytes: sum(|port| port.received_bytes),
+    fn of_guest(
+        &self,
+        place: &InstanceDir,
+        guest: &dyn Guest,
+        links: &[Link],
+        traffic: &BTreeMap<u32, Traffic>,
+    ) -> Counters {
+        let ports = guest.ports(links).ok().filter(|_| !links.is_empty());
+        let count = |(at, port): (usize, &&Link)| match at {
+            0 => self.check_traffic.take_off(place, port, links, traffic),
+            _ => traffic.get(&port.number).copied(),
+        };
+        let counts: Option<Vec<_>> = ports.and_then(|ports| ports.iter().enumerate().map(count).collect());
+        let sum = |bytes: fn(&Traffic) -> u64| {
+            counts.as_ref()?.iter().try_fold(0_u64, |sum, port| sum.checked_add(bytes(port)))
+        };
+        Counters {
+            cpu_micros: guest.processor_time().and_then(|time| time.as_micros().try_into().ok()),
+            memory_bytes: guest.memory_bytes(),
+            disk_bytes: None,
+            volume_bytes: None,
+            received_bytes: sum(|port| port.sent_bytes),
+            sent_bytes: sum(|port| port.received_bytes),
+        }
     }
 }

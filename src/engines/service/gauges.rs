@@ -1,9 +1,6 @@
 //! Measures whether running servers are on the network, and how near they are to their limits.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::Read;
-use std::net::{IpAddr, Ipv6Addr};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
@@ -12,17 +9,17 @@ use engine_protocol::{Connection, Fill, Gauges};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
 
+use super::locks::LockKind;
 use super::runs::LiveRun;
 use super::{Service, guest, health};
 use crate::engine::InstanceDir;
+use crate::lxc::network_losses::{self, Losses, Mender};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::records::held;
 use crate::{console, lxc};
 
-const MEASURE_INTERVAL: Duration = Duration::from_secs(3);
-/// The most that is read of a container's routes. With more, its addresses are unknown.
-const MAX_TABLE_BYTES: u64 = 256 << 10;
+const MEASURE_INTERVAL: Duration = Mender::LOOK_INTERVAL;
 
 /// The last measurements of each running server.
 #[derive(Default)]
@@ -54,13 +51,16 @@ impl Service {
     }
 
     pub(super) fn watch_gauges(self: &Arc<Self>) {
+        let mut menders = BTreeMap::<(VpsId, u32), Mender>::new();
         loop {
             let runs = self.runs.live();
+            menders.retain(|(vps, id), _| runs.get(vps).is_some_and(|run| run.id == *id));
             held(&self.readings.0).retain(|vps, last| runs.get(vps).is_some_and(|run| run.id == last.run));
             let links = if runs.is_empty() { None } else { netlink::links().ok() };
             for (vps, run) in runs {
                 let place = self.places.of(vps);
-                let found = links.as_ref().and_then(|links| connection(&place, &run, links));
+                let mender = menders.entry((vps, run.id)).or_default();
+                let found = links.as_ref().and_then(|links| connection(self, &place, &run, links, mender));
                 let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&place));
                 let last = held(&self.readings.0).get(&vps).map(|last| last.printed);
                 let printed = console::length(&place.folder);
@@ -83,56 +83,37 @@ impl Service {
     }
 }
 
-fn connection(place: &InstanceDir, run: &LiveRun, links: &[Link]) -> Option<Connection> {
+/// Whether a server is on the network. A container gets back what its cards have lost.
+fn connection(
+    service: &Service,
+    place: &InstanceDir,
+    run: &LiveRun,
+    links: &[Link],
+    mender: &mut Mender,
+) -> Option<Connection> {
     let guest = guest(place)?;
     let has_carriers = guest.ports(links).ok()?.iter().all(|port| port.has_carrier);
     if !has_carriers || health::is_unplugged(place, guest.as_ref(), links) {
+        *mender = Mender::default();
         return Some(Connection::PortUnplugged);
     }
     let cards = PortFiles(&place.folder).settings().map(|settings| settings.cards).unwrap_or_default();
     if run.engine != EngineKind::Lxc || cards.is_empty() {
         return Some(Connection::Connected);
     }
-    let table = |name| read_table(run.id, name);
-    let present = local_addresses(&table("fib_trie")?, &table("if_inet6").unwrap_or_default());
-    // A guest may have switched IPv6 off beside its IPv4.
+    let given = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
+    let losses = Losses::of(run.id, &given)?;
+    // A guest may do without IPv6 beside its IPv4.
     let is_whole = cards.iter().all(|card| {
         let has_v4 = card.addresses.iter().any(|own| own.addr().is_ipv4());
-        let needed = card.addresses.iter().filter(|own| own.addr().is_ipv4() == has_v4);
-        needed.map(|own| own.addr()).all(|address| present.contains(&address))
+        let mut needed = card.addresses.iter().filter(|own| own.addr().is_ipv4() == has_v4);
+        needed.all(|own| !losses.addresses.contains(&own.addr()))
     });
-    Some(if is_whole { Connection::Connected } else { Connection::AddressMissing })
-}
-
-fn read_table(process: u32, name: &str) -> Option<String> {
-    let (file, mut text) = (File::open(format!("/proc/{process}/net/{name}")).ok()?, String::new());
-    let length = file.take(MAX_TABLE_BYTES).read_to_string(&mut text).ok()?;
-    (u64::try_from(length).ok()? < MAX_TABLE_BYTES).then_some(text)
-}
-
-/// The addresses of a network namespace, from its files `fib_trie` and `if_inet6`.
-fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
-    let (mut leaf, mut found) = (None, BTreeSet::new());
-    for line in routes.lines().map(str::trim) {
-        match line.strip_prefix("|-- ") {
-            Some(address) => leaf = address.parse::<IpAddr>().ok(),
-            None => found.extend(leaf.filter(|_| line == "/32 host LOCAL")),
-        }
+    // A request that changes the server's addresses holds this lock.
+    if mender.is_due(losses)
+        && let Some(_lock) = service.locks.try_take(place.vps, LockKind::Power)
+    {
+        network_losses::restore(place, guest.as_ref());
     }
-    let v6 = v6.lines().filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok());
-    found.extend(v6.map(|bits| IpAddr::from(Ipv6Addr::from(bits))));
-    found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_local_routes_are_addresses() {
-        let routes = "Main:\n  +-- 10.0.0.0/24 2 0 2\n     |-- 10.0.0.0\n        /24 link UNICAST\n     \
-                      |-- 10.0.0.7\n        /32 host LOCAL\n     |-- 10.0.0.255\n        /32 link BROADCAST\n";
-        let found = local_addresses(routes, "20010db8000000000000000000000007 02 40 00 80     eth0\n");
-        assert_eq!(Vec::from_iter(found.iter().map(IpAddr::to_string)), ["10.0.0.7", "2001:db8::7"]);
-    }
+    Some(if is_whole || !mender.has_tried() { Connection::Connected } else { Connection::AddressMissing })
 }

@@ -1,10 +1,11 @@
 //! The request `Ask`: checks servers side by side, by SIP or by a command.
 
 mod links;
+mod traffic;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Arc, Mutex};
@@ -18,20 +19,27 @@ use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
-use self::links::Found;
 pub(super) use self::links::PrivateLinks;
+pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
 use super::{Service, spawn_background};
 use crate::engine::{Guest, InstanceDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
-use crate::network::sip::round::{self, Answer, Target};
+use crate::network::sip::round::{self, Answer, Leg, Target};
+use crate::network::sip::way::Way;
+use crate::network::{self, netlink};
 use crate::problem::{IoContext, missing};
+use crate::process::wait_for;
 use crate::records::held;
 use crate::volume::launch::Launch;
 
 /// The time after which the request is answered. A reply that is missing then is unknown.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);
+/// How long a question waits for its server's new link. Without it, a container is asked from nearby.
+const LINK_TIMEOUT: Duration = Duration::from_millis(600);
+/// A gateway gets the time of three requests of ARP.
+const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long a command may take.
 const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
 /// The most commands that run at once.
@@ -49,25 +57,26 @@ impl Service {
         let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
         let mut replies = Vec::from_iter(questions.iter().map(|question| (question.vps, Reply::Unknown)));
         let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
+        let mut cards = BTreeMap::new();
         for (number, Question { vps, ask }) in questions.into_iter().enumerate() {
             let Some(run) = runs.get(&vps) else { continue };
-            let target = match (run.engine, ask) {
-                (_, Ask::Sip { port: 0, .. }) => None,
-                (EngineKind::Lxc, Ask::Sip { card, port }) => {
-                    Some(container_target(&run.pidfd, card.as_ref(), port))
-                }
+            let slot = (number, sender.clone());
+            match (run.engine, ask) {
+                (_, Ask::Sip { port: 0, .. }) => {}
                 // No question passes the port of a machine that the kernel has unplugged.
-                (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => None,
-                (EngineKind::Qemu, Ask::Sip { card: Some(card), port }) if card.bridge.is_some() => {
-                    self.machine_target((vps, port), (run.id, card), (number, sender.clone()))
+                (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => {}
+                (_, Ask::Sip { card: Some(card), port }) if card.bridge.is_some() => {
+                    cards.insert(number, card.clone());
+                    let target = self.target_or_ask_later((vps, run), (card, port), slot);
+                    by_sip.extend(target.map(|target| (number, target)));
                 }
-                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => None,
-                (EngineKind::Lxc, Ask::Command(line)) => {
-                    self.ask_by_command((vps, run), line, (number, sender.clone()));
-                    None
+                (EngineKind::Lxc, Ask::Sip { card, port }) => {
+                    by_sip.push((number, target_without_port(&run.pidfd, card.as_ref(), port)));
                 }
-            };
-            by_sip.extend(target.map(|target| (number, target)));
+                (EngineKind::Lxc, Ask::Command(line)) => self.ask_by_command((vps, run), line, slot),
+                (EngineKind::Lxc, Ask::Gateway(card)) => self.ask_gateway(run, card, slot),
+                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_) | Ask::Gateway(_)) => {}
+            }
         }
         let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
         while let Ok((number, Answer { reply, software })) =
@@ -75,34 +84,96 @@ impl Service {
         {
             if let Some((vps, own)) = replies.get_mut(number) {
                 *own = reply;
-                if let Some(run) = runs.get(vps).filter(|_| reply == Reply::Answered) {
+                if let Some(run) = runs.get(vps).filter(|_| reply.is_alive()) {
                     self.runs.set_pbx(*vps, run.id, software);
+                }
+            }
+        }
+        for (number, card) in cards {
+            if let Some((vps, reply @ Reply::Nearby)) = replies.get_mut(number)
+                && let Some(run) = runs.get(vps).filter(|run| run.engine == EngineKind::Lxc)
+            {
+                self.forget_link_if_outdated(*vps);
+                if misses_gateway(&run.pidfd, &card) {
+                    *reply = Reply::WithoutGateway;
+                    self.private_links.note_missing_gateway(*vps);
                 }
             }
         }
         replies
     }
 
-    /// The target of a machine that has its link. Another machine is asked by a thread of its own,
-    /// which makes the link first.
-    fn machine_target(
+    /// The target of a server that has its link. Another server is asked by a thread of its own,
+    /// which waits for the link first.
+    fn target_or_ask_later(
         self: &Arc<Self>,
-        (vps, port): (VpsId, u16),
-        key: (u32, NicConfig),
+        (vps, run): (VpsId, &LiveRun),
+        (card, port): (NicConfig, u16),
         (number, replies): (usize, Replies),
     ) -> Option<Target> {
-        let (from, to) = (SocketAddr::new(key.1.gateway, 0), SocketAddr::new(key.1.address.addr(), port));
-        match self.private_links.find(vps, &key) {
-            Found::Ready(network) => return Some(Target { network, from, to }),
-            Found::Unavailable => return None,
-            Found::Missing => {}
+        let link = self.private_links.of(vps, run.engine, run.id, &card);
+        if link.is_settled() {
+            return link.target(&run.pidfd, &card, port);
         }
+        let process = Arc::clone(&run.pidfd);
         let _stays_unknown = spawn_background(self, move |service| {
-            if let Some(network) = service.private_links.make(&service.places.of(vps), &key) {
-                ask_by_sip(vec![(number, Target { network, from, to })], &replies);
-            }
+            let place = service.places.of(vps);
+            thread::scope(|scope| {
+                let _is_asked_from_nearby =
+                    thread::Builder::new().spawn_scoped(scope, || link.open(&place, &card));
+                wait_for(LINK_TIMEOUT, || link.is_settled());
+                let targets =
+                    Vec::from_iter(link.target(&process, &card, port).map(|target| (number, target)));
+                ask_by_sip(targets, &replies);
+                drop(replies);
+            });
         });
         None
+    }
+
+    fn ask_gateway(self: &Arc<Self>, run: &LiveRun, card: NicConfig, (number, replies): (usize, Replies)) {
+        let way = way_inside(&run.pidfd, Some(&card));
+        let _stays_unknown = spawn_background(self, move |_| {
+            let reply = way.enter(|| resolve_gateway(&card)).unwrap_or(Reply::Unknown);
+            let _too_late = replies.send((number, reply.into()));
+        });
+    }
+
+    /// Puts a question to a server in a test boot. Fails if the host cannot make the way to it.
+    pub(super) fn ask_isolated(
+        &self,
+        place: &InstanceDir,
+        guest: &dyn Guest,
+        ask: &Ask,
+    ) -> Result<Reply, Problem> {
+        let Some(main) = guest.main_process() else { return Ok(Reply::Unknown) };
+        let process = Arc::new(main.pidfd);
+        let target = match (main.engine, ask) {
+            (_, Ask::Sip { card: Some(card), port }) => {
+                match self.way_to(place.vps, card) {
+                    // It has begun to reboot, or has ended.
+                    Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
+                    Err(problem) => return Err(problem),
+                    Ok(_) => self
+                        .private_links
+                        .of(place.vps, main.engine, main.identity.0, card)
+                        .target(&process, card, *port),
+                }
+            }
+            (EngineKind::Lxc, Ask::Sip { card: None, port }) => {
+                Some(target_without_port(&process, None, *port))
+            }
+            (EngineKind::Lxc, Ask::Command(line)) => {
+                return Ok(
+                    start_command(place, line.clone()).map_or(Reply::Unknown, |own| await_command(own).0)
+                );
+            }
+            (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) | (_, Ask::Gateway(_)) => None,
+        };
+        let round = || round::ask_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
+        let answer =
+            thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, round).ok()?.join().ok()?);
+        Ok(answer.map_or(Reply::Unknown, |answer| answer.reply))
     }
 
     fn ask_by_command(
@@ -139,28 +210,6 @@ impl Service {
     }
 }
 
-/// Puts a question to a server that is on no bridge, and so has its network to itself.
-pub(super) fn ask_isolated(place: &InstanceDir, guest: &dyn Guest, ask: &Ask) -> Reply {
-    let Some(main) = guest.main_process() else { return Reply::Unknown };
-    let network = Arc::new(main.pidfd);
-    let target = match (main.engine, ask) {
-        (EngineKind::Lxc, Ask::Command(line)) => {
-            return start_command(place, line.clone()).map_or(Reply::Unknown, |own| await_command(own).0);
-        }
-        (EngineKind::Lxc, Ask::Sip { card, port }) => container_target(&network, card.as_ref(), *port),
-        (EngineKind::Qemu, Ask::Sip { card: Some(card), port }) => Target {
-            network,
-            from: SocketAddr::new(card.gateway, 0),
-            to: SocketAddr::new(card.address.addr(), *port),
-        },
-        (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => return Reply::Unknown,
-    };
-    let round = || round::ask_all(&[target], getrandom::u64().unwrap_or_default()).pop();
-    let answer =
-        thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, round).ok()?.join().ok()?);
-    answer.map_or(Reply::Unknown, |answer| answer.reply)
-}
-
 /// Asks the targets, each of which has the number of its question. It uses up the calling thread.
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
@@ -168,15 +217,34 @@ fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
 }
 
-/// A container is asked from inside its network, and from its own address. So the request passes
-/// no bridge, no filter and no sensor.
-fn container_target(network: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u16) -> Target {
-    let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
+/// A container that is on no network has only the way inside.
+fn target_without_port(process: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u16) -> Target {
     Target {
-        network: Arc::clone(network),
-        from: SocketAddr::new(address, 0),
-        to: SocketAddr::new(address, port),
+        outside: Some(Leg { way: way_inside(process, card), from_port: 0, to_port: port }),
+        nearby: None,
     }
+}
+
+/// The way from a container to its own address, which passes neither its routes nor its port.
+fn way_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> Way {
+    let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
+    Way { network: Arc::clone(process), from: address, to: address }
+}
+
+/// Whether a container has asked for the MAC address of a card's gateway, and has had no answer.
+fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
+    let unanswered = way_inside(process, Some(card)).enter(netlink::unanswered_neighbours);
+    unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&card.gateway)))
+}
+
+/// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
+fn resolve_gateway(card: &NicConfig) -> Reply {
+    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == card.gateway));
+    let resolve = format!("neighbour replace {} dev {} nud none use", card.gateway, card.card_name());
+    if !is_known() && network::ip(&resolve).is_err() {
+        return Reply::Unknown;
+    }
+    if wait_for(GATEWAY_TIMEOUT, is_known) { Reply::Answered } else { Reply::Silent }
 }
 
 /// Starts a line as the container's root, without input or output.

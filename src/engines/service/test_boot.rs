@@ -5,14 +5,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::{Ask, EngineResponse, Fence, Reply, RunConfig};
-use log_format::event::{DEFAULT_SIP_PORT, Problem, ServiceCheck};
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, ServiceCheck};
 
 use super::locks::LockKind;
-use super::questions::ask_isolated;
 use super::{Service, engine, guest};
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
+use crate::lxc::network_losses::{self, Losses, Mender};
 use crate::problem::{IoContext, failed, invalid};
+use crate::process::Process;
 use crate::{console, records};
 
 /// The file in a server's folder that marks the current run as a test boot.
@@ -28,6 +29,12 @@ const MIN_AND_MAX_WAIT_STEPS: (u32, u32) = (5, 24);
 /// A guest counts as still booting if its CPU time in a step exceeds the step's length divided by
 /// this number, that is 2 % of one processor.
 const IDLE_CPU_DIVISOR: u32 = 50;
+/// A guest that has work counts as starved if it gets no more than a quarter of a processor.
+const STARVED_CPU_DIVISOR: u32 = 4;
+/// The most steps that a starved guest gets on top: six minutes for a container.
+const MAX_STARVED_STEPS: u32 = 72;
+/// How long a PBX that answers from nearby has to answer from outside. It may get its route back.
+const OUTSIDE_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
     place.folder.join(TEST_BOOT_MARKER).exists()
@@ -57,72 +64,129 @@ impl Service {
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
-        let answers_sip = booted.and_then(|guest| wait_for_sip(&place, guest.as_ref(), &definition, context));
+        let reply = booted.and_then(|guest| self.wait_for_sip(&place, guest.as_ref(), &definition, context));
+        self.private_links.forget_isolated(fence.vps);
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&place) {
             end_test_boot(&place)?;
         }
-        Ok(EngineResponse::Tried { answers_sip: answers_sip? })
+        reply.map(EngineResponse::of_reply)
     }
-}
 
-/// Whether a server in a test boot passes its check. Fails if the server exits.
-fn wait_for_sip(
-    place: &InstanceDir,
-    guest: &dyn Guest,
-    definition: &RunConfig,
-    context: &CallContext,
-) -> Result<bool, Problem> {
-    let (start, network) = (Instant::now(), guest.open_isolated_network(definition.card.as_ref()));
-    let check = definition.test_check.clone().unwrap_or(ServiceCheck::Sip(DEFAULT_SIP_PORT));
-    let ask = Ask::of(check, definition.card.clone()).filter(|_| network == Ok(true));
-    let (boot_limit, mut is_answered) = (engine(definition.engine).boot_limit(), false);
-    let is_expected = definition.expects_sip && ask.is_some();
-    let mut patience = is_expected.then(|| BootDeadline::new(boot_limit));
-    loop {
-        context.check()?;
-        if guest.has_ended() {
-            let last_words = console::last_output(&place.folder);
-            return Err(failed(format!("the server did not stay up. {last_words}")));
+    /// The best reply of a server in a test boot. Fails if the server exits.
+    fn wait_for_sip(
+        &self,
+        place: &InstanceDir,
+        guest: &dyn Guest,
+        definition: &RunConfig,
+        context: &CallContext,
+    ) -> Result<Reply, Problem> {
+        let start = Instant::now();
+        let check = definition.test_check.clone().unwrap_or(ServiceCheck::Sip(DEFAULT_SIP_PORT));
+        let can_be_asked = definition.engine == EngineKind::Lxc || definition.card.is_some();
+        let ask = Ask::of(check, definition.card.clone()).filter(|_| can_be_asked);
+        let boot_limit = engine(definition.engine).boot_limit();
+        let mut patience = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
+        let mut mender = Mender::default();
+        let mut next_look = Duration::ZERO;
+        let mut best = Reply::Silent;
+        let mut alive_at = None;
+        loop {
+            context.check()?;
+            if guest.has_ended() {
+                let last_words = console::last_output(&place.folder);
+                return Err(failed(format!("the server did not stay up. {last_words}")));
+            }
+            let waited = start.elapsed();
+            let process = guest.main_process().and_then(|main| Process::open(main.identity.0));
+            let is_over = match (alive_at, &mut patience) {
+                _ if best == Reply::Answered => MIN_TEST_BOOT_TIME <= waited,
+                (Some(at), _) => at + OUTSIDE_PATIENCE <= waited,
+                (None, Some(patience)) => {
+                    patience.note(process.as_ref().is_some_and(Process::is_any_thread_active));
+                    patience.is_over(waited, || guest.processor_time())?
+                }
+                (None, None) => boot_limit <= waited,
+            };
+            if is_over {
+                return Ok(best);
+            }
+            // In service the copy would get its address and route back, too.
+            if let Some(init) =
+                process.filter(|_| definition.engine == EngineKind::Lxc && next_look <= waited)
+            {
+                next_look = waited + Mender::LOOK_INTERVAL;
+                let given = Vec::from_iter(definition.addresses().map(|own| own.address));
+                if mender.is_due(Losses::of(init.id(), &given).unwrap_or_default()) {
+                    network_losses::restore(place, guest);
+                }
+            }
+            if let Some(ask) = ask.as_ref().filter(|_| best != Reply::Answered) {
+                let reply = self.ask_isolated(place, guest, ask)?;
+                if reply.is_alive() {
+                    best = reply;
+                    alive_at.get_or_insert(start.elapsed());
+                }
+            }
+            thread::sleep(PROBE_INTERVAL);
         }
-        let is_over = match &mut patience {
-            _ if is_answered => start.elapsed() >= MIN_TEST_BOOT_TIME,
-            Some(patience) => patience.is_over(start.elapsed(), || guest.processor_time()),
-            None => start.elapsed() >= boot_limit,
-        };
-        if is_over {
-            return network.map(|_| is_answered);
-        }
-        is_answered =
-            is_answered || ask.as_ref().is_some_and(|ask| ask_isolated(place, guest, ask) == Reply::Answered);
-        thread::sleep(PROBE_INTERVAL);
     }
 }
 
 /// Decides how long to wait for a server that is expected to answer SIP. On a busy host it boots
 /// slowly, and the test of a good backup must not fail because of that.
+#[derive(Default)]
 struct BootDeadline {
     step: Duration,
     steps: u32,
+    /// The steps in which the host has kept the guest waiting. They do not count against it.
+    starved_steps: u32,
     /// The guest's processor time at the end of the last step.
     used: Duration,
+    /// The looks at the guest in this step, and those that found it running or waiting for its turn.
+    looks: u32,
+    active_looks: u32,
 }
 
 impl BootDeadline {
     fn new(boot_limit: Duration) -> Self {
-        Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, steps: 0, used: Duration::ZERO }
+        Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, ..Self::default() }
     }
 
-    /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting.
-    fn is_over(&mut self, waited: Duration, used: impl FnOnce() -> Option<Duration>) -> bool {
+    fn note(&mut self, is_active: bool) {
+        self.looks += 1;
+        self.active_looks += u32::from(is_active);
+    }
+
+    /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting. Fails
+    /// if the host has starved the guest for too long, since its silence then says nothing.
+    fn is_over(
+        &mut self,
+        waited: Duration,
+        used: impl FnOnce() -> Option<Duration>,
+    ) -> Result<bool, Problem> {
         if waited < self.step * (self.steps + 1) {
-            return false;
+            return Ok(false);
         }
         let used = used();
-        let is_idle = used.is_some_and(|used| used.saturating_sub(self.used) <= self.step / IDLE_CPU_DIVISOR);
-        (self.steps, self.used) = (self.steps + 1, used.unwrap_or(self.used));
-        self.steps >= if is_idle { MIN_AND_MAX_WAIT_STEPS.0 } else { MIN_AND_MAX_WAIT_STEPS.1 }
+        let gained = used.map(|used| used.saturating_sub(self.used));
+        let has_work = self.looks <= 2 * self.active_looks;
+        let is_idle = !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
+        let is_starved = has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
+        self.steps += 1;
+        self.starved_steps += u32::from(is_starved);
+        self.used = used.unwrap_or(self.used);
+        self.looks = 0;
+        self.active_looks = 0;
+        if MAX_STARVED_STEPS <= self.starved_steps {
+            let seconds = waited.as_secs();
+            return Err(failed(format!(
+                "the host was too busy to boot the copy within {seconds} s; repeat the test"
+            )));
+        }
+        let allowed = if is_idle { MIN_AND_MAX_WAIT_STEPS.0 } else { MIN_AND_MAX_WAIT_STEPS.1 };
+        Ok(allowed <= self.steps - self.starved_steps)
     }
 }
 
@@ -132,12 +196,33 @@ mod tests {
 
     #[test]
     fn an_expected_answer_is_waited_for_while_the_guest_is_busy_but_not_for_ever() {
-        let seconds_waited = |boot_limit, busy_until: u64| {
-            let mut patience = BootDeadline::new(Duration::from_secs(boot_limit));
-            let used = |second: u64| Some(Duration::from_millis(second.min(busy_until) * 100 + second));
-            (0..10_000).find(|second| patience.is_over(Duration::from_secs(*second), || used(*second)))
+        let busy_until = |boot_limit, end: u64| {
+            seconds_waited(boot_limit, |second| (second < end, second.min(end) * 900 + second))
         };
-        assert_eq!([0, 3, 38, u64::MAX].map(|busy| seconds_waited(10, busy)), [25, 25, 45, 120].map(Some));
-        assert_eq!([0, u64::MAX].map(|busy| seconds_waited(90, busy)), [225, 1_080].map(Some));
+        assert_eq!([0, 3, 38, u64::MAX].map(|end| busy_until(10, end)), [25, 25, 45, 120].map(Ok));
+        assert_eq!([0, u64::MAX].map(|end| busy_until(90, end)), [225, 1_080].map(Ok));
+    }
+
+    #[test]
+    fn a_guest_that_waits_for_the_processor_is_not_idle() {
+        // Each gets a hundredth of a processor.
+        let starved_until = |end: u64| seconds_waited(10, |second| (second < end, second * 10));
+        assert_eq!([0, 200].map(starved_until), [25, 225].map(Ok));
+        assert_eq!(starved_until(u64::MAX), Err(360));
+    }
+
+    /// When the wait ends, or fails. `guest` says for each second whether the guest is active, and
+    /// the milliseconds that it has used.
+    fn seconds_waited(boot_limit: u64, guest: impl Fn(u64) -> (bool, u64)) -> Result<u64, u64> {
+        let mut patience = BootDeadline::new(Duration::from_secs(boot_limit));
+        let look = |second| {
+            let (is_active, used) = guest(second);
+            patience.note(is_active);
+            match patience.is_over(Duration::from_secs(second), || Some(Duration::from_millis(used))) {
+                Ok(is_over) => is_over.then_some(Ok(second)),
+                Err(_) => Some(Err(second)),
+            }
+        };
+        (0..10_000).find_map(look).unwrap()
     }
 }

@@ -75,6 +75,7 @@ impl Service {
                 let runs = self.runs.live();
                 runs.iter().for_each(|(vps, run)| self.check_freeze(*vps, run));
                 self.private_links.keep_only(&runs);
+                self.check_traffic.keep_only(&runs);
                 next_check = now + CHECK_INTERVAL;
             }
             if next_search <= now {

@@ -18,6 +18,8 @@ use self::fast_path::{Family, number};
 use self::inbound::Additions;
 use super::access::Access;
 use super::settings::{Card, Settings};
+use crate::network::sip::private_link::LINK_MAC;
+use crate::network::sip::way::{SOURCES_V4, SOURCES_V6};
 
 const TEMPLATE: &str = include_str!("port.nft");
 /// Keeps a guest from taking an address and a route on which its filter would drop everything.
@@ -196,7 +198,16 @@ fn received_chain(
     let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
     rules.extend(inbound.calls);
     rules.extend(settings.has_no_ipv6(card).then_some(NO_ADVERTISEMENTS));
-    rules.extend(inbound.judgement);
+    let own_link = format!("@ll,48,48 0x{}", raw_mac(LINK_MAC));
+    let checks = [
+        format!("ip saddr {SOURCES_V4} {own_link} accept"),
+        format!("ip6 saddr {SOURCES_V6} {own_link} accept"),
+    ];
+    if let Some(judgement) = inbound.judgement {
+        // The host's own checks reach every port, and are no refused visitors.
+        rules.extend(checks.iter().map(String::as_str));
+        rules.push(judgement);
+    }
     let hook = "type filter hook egress device \"$PORT\" priority 500; comment \"$STAMP\";";
     (!rules.is_empty()).then(|| format!("chain $ID_received {{\n{hook}\n{}\n}}", rules.join("\n")))
 }

@@ -3,7 +3,6 @@
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use engine_protocol::Reply;
@@ -12,6 +11,7 @@ use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
 
+use super::way::Way;
 use super::{RESPONSE_START, options_request, software_of};
 
 /// How long after the first request it is sent again over UDP, as SIP's timer T1 has it.
@@ -20,23 +20,36 @@ const RETRANSMISSIONS: [Duration; 2] = [Duration::from_millis(500), Duration::fr
 const TCP_AFTER: Duration = Duration::from_millis(1_500);
 /// How long a server has for its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A server that has not answered from outside in this time is asked from nearby too.
+const NEARBY_AFTER: Duration = Duration::from_millis(200);
+/// How long the answer from outside may take after that from nearby.
+const OUTSIDE_GRACE: Duration = Duration::from_millis(700);
 /// A request that is not sent this soon after the round's begin is not sent at all.
-const START_TIMEOUT: Duration = Duration::from_millis(700);
+const START_TIMEOUT: Duration = Duration::from_millis(600);
 /// How many requests are begun before the answers are read, which frees their sockets.
 const BURST: usize = 32;
-/// The most servers that are waited for at once. Each has up to two sockets.
+/// The most servers that are waited for at once. Each has up to four sockets.
 const MAX_OPEN: usize = 256;
 /// How often the timers are checked.
 const TICK: Duration = Duration::from_millis(100);
 /// The most bytes of a response that are read at once.
 const RESPONSE_BYTES: usize = 4_096;
 
-/// A server's SIP port, and the place from which it is asked.
+/// The ways to a server's SIP port.
 pub(crate) struct Target {
-    /// The network namespace in which the sockets are made, or a process in it.
-    pub(crate) network: Arc<OwnedFd>,
-    pub(crate) from: SocketAddr,
-    pub(crate) to: SocketAddr,
+    /// The phones' way; `None` if the host cannot take it.
+    pub(crate) outside: Option<Leg>,
+    /// A way that needs no default route, and that a guest's firewall mostly leaves open. It tells
+    /// a PBX that drops strangers from one that is dead.
+    pub(crate) nearby: Option<Leg>,
+}
+
+/// A way, with the ports at its two ends.
+pub(crate) struct Leg {
+    pub(crate) way: Way,
+    /// 0 leaves the choice to the kernel.
+    pub(crate) from_port: u16,
+    pub(crate) to_port: u16,
 }
 
 /// A reply, with the software that it has named.
@@ -52,15 +65,34 @@ impl From<Reply> for Answer {
     }
 }
 
-struct Exchange<'a> {
+/// The requests to one server.
+struct Inquiry<'a> {
     target: &'a Target,
+    /// The reply if nothing else comes.
     answer: &'a mut Answer,
+    began: Instant,
+    id: String,
+    outside: Option<Exchange<'a>>,
+    nearby: Nearby<'a>,
+}
+
+enum Nearby<'a> {
+    Untried,
+    Open(Exchange<'a>),
+    Answered(Instant),
+    Closed,
+}
+
+/// One request on one leg.
+struct Exchange<'a> {
+    leg: &'a Leg,
     began: Instant,
     /// The request's own text for branch, tag and Call-ID.
     id: String,
     udp: Option<OwnedFd>,
     retransmissions: usize,
     tcp: Tcp,
+    software: Option<String>,
 }
 
 enum Tcp {
@@ -79,33 +111,113 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
     loop {
         let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
         for (number, (target, reply)) in waiting.by_ref().take(room) {
-            open.extend(Exchange::begin(target, reply, format!("{round_id:x}-{number}")));
+            open.push(Inquiry::begin(target, reply, format!("{round_id:x}-{number}")));
         }
         let has_more = room > 0 && waiting.len() > 0;
         if open.is_empty() && !has_more {
             break;
         }
-        let mut sockets: Vec<_> = open.iter().flat_map(Exchange::awaited).collect();
-        let patience = Timespec::try_from(if has_more { Duration::ZERO } else { TICK }).unwrap_or_default();
+        let mut sockets: Vec<_> = open.iter().flat_map(Inquiry::awaited).collect();
+        let is_due = has_more || open.iter().any(|inquiry| inquiry.awaited().next().is_none());
+        let patience = Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
         let _interrupted = poll(&mut sockets, Some(&patience));
         let mut events =
             Vec::from_iter(sockets.iter().map(|socket| !socket.revents().is_empty())).into_iter();
-        open.retain_mut(|exchange| {
-            let ready = events.by_ref().take(exchange.awaited().count()).filter(|is_ready| *is_ready).count();
-            let outcome = exchange.advance(ready > 0).unwrap_or(Some(Reply::Unknown));
-            outcome.map(|reply| exchange.answer.reply = reply).is_none()
+        open.retain_mut(|inquiry| {
+            let ready = events.by_ref().take(inquiry.awaited().count()).filter(|is_ready| *is_ready).count();
+            inquiry.advance(ready > 0);
+            inquiry.awaited().next().is_some()
         });
     }
     replies
 }
 
-impl Target {
+impl<'a> Inquiry<'a> {
+    fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Self {
+        answer.reply = Reply::Silent;
+        let mut inquiry =
+            Self { target, answer, began: Instant::now(), id, outside: None, nearby: Nearby::Untried };
+        inquiry.outside = inquiry.open(target.outside.as_ref(), "a");
+        inquiry
+    }
+
+    /// Sends a request on a leg. If the host cannot, silence says nothing about the server.
+    fn open(&mut self, leg: Option<&'a Leg>, suffix: &str) -> Option<Exchange<'a>> {
+        Exchange::begin(leg?, format!("{}{suffix}", self.id)).unwrap_or_else(|_| {
+            self.note(Reply::Unknown.into());
+            None
+        })
+    }
+
+    fn note(&mut self, answer: Answer) {
+        if answer.reply.is_alive() || self.answer.reply == Reply::Silent {
+            *self.answer = answer;
+        }
+    }
+
+    /// The sockets that are waited for. The inquiry is over once it has none.
+    fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
+        let nearby = if let Nearby::Open(exchange) = &self.nearby { Some(exchange) } else { None };
+        self.outside.iter().chain(nearby).flat_map(Exchange::awaited)
+    }
+
+    fn advance(&mut self, is_ready: bool) {
+        if let Some(answer) = self.outside.as_mut().and_then(|exchange| exchange.outcome(is_ready)) {
+            self.outside = None;
+            if answer.reply == Reply::Answered {
+                self.nearby = Nearby::Closed;
+            }
+            self.note(answer);
+        }
+        if matches!(self.nearby, Nearby::Untried)
+            && (self.outside.is_none() || NEARBY_AFTER <= self.began.elapsed())
+        {
+            self.nearby = self.open(self.target.nearby.as_ref(), "b").map_or(Nearby::Closed, Nearby::Open);
+        }
+        match &mut self.nearby {
+            Nearby::Open(exchange) => match exchange.outcome(is_ready) {
+                Some(Answer { reply: Reply::Answered, software }) => {
+                    self.note(Answer { reply: Reply::Nearby, software });
+                    self.nearby = Nearby::Answered(Instant::now());
+                    self.ask_outside_again();
+                }
+                Some(answer) => {
+                    self.note(answer);
+                    self.nearby = Nearby::Closed;
+                }
+                None => {}
+            },
+            Nearby::Answered(at) => {
+                if OUTSIDE_GRACE <= at.elapsed() || ANSWER_TIMEOUT <= self.began.elapsed() {
+                    self.outside = None;
+                }
+            }
+            Nearby::Untried | Nearby::Closed => {}
+        }
+    }
+
+    /// The PBX may have begun to listen only after the first request, or listen on TCP alone.
+    fn ask_outside_again(&mut self) {
+        self.outside = self.outside.take().or_else(|| self.open(self.target.outside.as_ref(), "c"));
+        if let Some(exchange) = &mut self.outside {
+            exchange.send_again();
+            let _is_tried_again_later = exchange.try_tcp();
+        }
+    }
+}
+
+impl Leg {
+    fn to(&self) -> SocketAddr {
+        SocketAddr::new(self.way.to, self.to_port)
+    }
+
     /// A connected socket; `None` if the server lacks its address, or refuses.
     fn connect(&self, kind: SocketType) -> io::Result<Option<OwnedFd>> {
-        move_into_thread_name_spaces(self.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
-        let family = if self.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+        move_into_thread_name_spaces(self.way.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
+        let family = if self.way.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         let socket = net::socket_with(family, kind, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
-        match net::bind(&socket, &self.from).and_then(|()| net::connect(&socket, &self.to)) {
+        let from = SocketAddr::new(self.way.from, self.from_port);
+        match net::bind(&socket, &from).and_then(|()| net::connect(&socket, &self.to())) {
             Ok(()) | Err(Errno::INPROGRESS) => Ok(Some(socket)),
             Err(Errno::ADDRNOTAVAIL | Errno::CONNREFUSED) => Ok(None),
             Err(error) => Err(error.into()),
@@ -114,23 +226,41 @@ impl Target {
 }
 
 impl<'a> Exchange<'a> {
-    /// Sends the first request; `None` if the reply is settled already.
-    fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Option<Self> {
-        let Some(udp) = target.connect(SocketType::DGRAM).ok()? else {
-            answer.reply = Reply::Silent;
-            return None;
-        };
+    /// Sends the first request; `None` if the server has refused it already.
+    fn begin(leg: &'a Leg, id: String) -> io::Result<Option<Self>> {
+        let Some(udp) = leg.connect(SocketType::DGRAM)? else { return Ok(None) };
         let began = Instant::now();
         let mut exchange =
-            Self { target, answer, began, id, udp: None, retransmissions: 0, tcp: Tcp::Untried };
-        exchange.udp = exchange.send(udp, "UDP");
-        Some(exchange)
+            Self { leg, began, id, udp: Some(udp), retransmissions: 0, tcp: Tcp::Untried, software: None };
+        exchange.send_again();
+        if exchange.udp.is_none() {
+            exchange.try_tcp()?;
+        }
+        let is_open = exchange.awaited().next().is_some();
+        Ok(is_open.then_some(exchange))
+    }
+
+    fn send_again(&mut self) {
+        self.udp = self.udp.take().and_then(|socket| self.send(socket, "UDP"));
+    }
+
+    fn try_tcp(&mut self) -> io::Result<()> {
+        if matches!(self.tcp, Tcp::Untried) {
+            self.tcp = self.leg.connect(SocketType::STREAM)?.map_or(Tcp::Closed, Tcp::Connecting);
+        }
+        Ok(())
+    }
+
+    /// The answer, once it is settled.
+    fn outcome(&mut self, is_ready: bool) -> Option<Answer> {
+        let reply = self.advance(is_ready).unwrap_or(Some(Reply::Unknown))?;
+        Some(Answer { reply, software: self.software.take() })
     }
 
     /// Sends the request, and gives the socket back if that has worked.
     fn send(&self, socket: OwnedFd, transport: &str) -> Option<OwnedFd> {
         let from = net::getsockname(&socket).ok()?.try_into().ok()?;
-        let request = options_request((from, self.target.to), transport, &self.id);
+        let request = options_request((from, self.leg.to()), transport, &self.id);
         net::send(&socket, request.as_bytes(), SendFlags::NOSIGNAL).ok().map(|_| socket)
     }
 
@@ -151,10 +281,10 @@ impl<'a> Exchange<'a> {
         let waited = self.began.elapsed();
         if RETRANSMISSIONS.get(self.retransmissions).is_some_and(|due| *due <= waited) {
             self.retransmissions += 1;
-            self.udp = self.udp.take().and_then(|socket| self.send(socket, "UDP"));
+            self.send_again();
         }
-        if matches!(self.tcp, Tcp::Untried) && (self.udp.is_none() || TCP_AFTER <= waited) {
-            self.tcp = self.target.connect(SocketType::STREAM)?.map_or(Tcp::Closed, Tcp::Connecting);
+        if self.udp.is_none() || TCP_AFTER <= waited {
+            self.try_tcp()?;
         }
         Ok((self.awaited().count() == 0 || ANSWER_TIMEOUT <= waited).then_some(Reply::Silent))
     }
@@ -163,7 +293,7 @@ impl<'a> Exchange<'a> {
         let (Some(socket), mut response) = (&self.udp, [0; RESPONSE_BYTES]) else { return false };
         match net::recv(socket, &mut response, RecvFlags::empty()) {
             Ok((length, _)) if response.starts_with(RESPONSE_START) => {
-                self.answer.software = software_of(response.get(..length).unwrap_or(&response));
+                self.software = software_of(response.get(..length).unwrap_or(&response));
                 return true;
             }
             Err(Errno::AGAIN) => {}
@@ -185,7 +315,7 @@ impl<'a> Exchange<'a> {
                 let received = net::recv(&socket, &mut piece, RecvFlags::empty()).map(|(length, _)| length);
                 start.extend(piece.iter().take(received.unwrap_or(0)));
                 if start.starts_with(RESPONSE_START) {
-                    self.answer.software = software_of(&start);
+                    self.software = software_of(&start);
                     return true;
                 }
                 let is_open = matches!(received, Ok(1..) | Err(Errno::AGAIN));

@@ -1,69 +1,227 @@
-//! Keeps the private link of each virtual machine that is asked for SIP.
+//! Keeps the private link of each server that is asked for SIP.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use engine_protocol::NicConfig;
+use log_format::event::{EngineKind, Mac, Problem};
 use log_format::ids::VpsId;
 
-use crate::engine::InstanceDir;
-use crate::network::ports;
+use super::{misses_gateway, way_inside};
+use crate::engine::{Guest, InstanceDir};
+use crate::network::netlink;
 use crate::network::sip::private_link;
+use crate::network::sip::round::{Leg, Target};
+use crate::network::sip::way::Way;
+use crate::problem::{IoContext, missing};
 use crate::records::held;
-use crate::service::guest;
 use crate::service::runs::LiveRun;
+use crate::service::test_boot::is_test_boot;
+use crate::service::{Service, guest, spawn_background};
 
 /// How long after a failure no link is made for the same card.
-const RETRY_DELAY: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_secs(20);
+/// How often a link on which no answer comes is compared with its container's card.
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a container without a gateway is not asked from outside, since each answer makes it
+/// broadcast three requests of ARP.
+const PAUSE_WITHOUT_GATEWAY: Duration = Duration::from_secs(60);
 
-/// It has at most one link for each running machine.
+/// It has at most one link for each running server.
 #[derive(Default)]
-pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<VpsId, Link>>);
+pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<VpsId, Arc<Link>>>);
 
-struct Link {
-    /// The PID of QEMU, and the card that the link leads to.
-    key: (u32, NicConfig),
+pub(super) struct Link {
+    key: Key,
     began: Instant,
-    /// `None` while the link is being made, and after a failure.
-    network: Option<Arc<OwnedFd>>,
+    made: OnceLock<Result<Made, Problem>>,
+    /// Counts the ways that were handed out, so that the sources take turns.
+    turn: AtomicU8,
+    compared_at: Mutex<Option<Instant>>,
+    /// When the pause began that a missing gateway has caused.
+    paused_at: Mutex<Option<Instant>>,
 }
 
-pub(super) enum Found {
-    /// The network namespace from which the machine is asked.
-    Ready(Arc<OwnedFd>),
-    /// The caller must call [`PrivateLinks::make`].
-    Missing,
-    Unavailable,
+/// A change of any of these needs a new link.
+#[derive(PartialEq, Eq)]
+struct Key {
+    /// The PID of the container's first process, or of QEMU.
+    run: u32,
+    mac: Mac,
+    /// The address from which a machine is asked from nearby; `None` for a container.
+    gateway: Option<IpAddr>,
+    is_isolated: bool,
+}
+
+struct Made {
+    network: Arc<OwnedFd>,
+    /// `None` in a test boot.
+    end: Option<End>,
+}
+
+/// A server's first card, as it is now.
+#[derive(PartialEq, Eq)]
+struct End {
+    port_number: u32,
+    port_name: String,
+    mac: Mac,
+}
+
+impl Service {
+    /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
+    pub(in crate::service) fn way_to(&self, vps: VpsId, card: &NicConfig) -> Result<Way, Problem> {
+        let place = self.places.of(vps);
+        let main = guest(&place).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
+        if card.bridge.is_some() {
+            self.need_lease(vps)?;
+        }
+        let link = self.private_links.of(vps, main.engine, main.identity.0, card);
+        let network = link.open(&place, card)?;
+        Ok(Way::from_outside(network, card.address.addr(), link.next_turn()))
+    }
+
+    /// A container may get another port or MAC address while it runs.
+    pub(super) fn forget_link_if_outdated(self: &Arc<Self>, vps: VpsId) {
+        let link = held(&self.private_links.0).get(&vps).cloned();
+        let Some(link) = link.filter(|link| link.is_comparison_due()) else {
+            return;
+        };
+        let _left_for_the_next_question = spawn_background(self, move |service| {
+            let Some(Ok(Made { end: Some(then), .. })) = link.made.get() else { return };
+            let now = guest(&service.places.of(vps)).and_then(|guest| End::of(guest.as_ref(), then.mac).ok());
+            if now.is_some_and(|now| now != *then) {
+                held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
+            }
+        });
+    }
 }
 
 impl PrivateLinks {
-    pub(super) fn find(&self, vps: VpsId, key: &(u32, NicConfig)) -> Found {
+    /// The link to a card in the run with this PID. It may have yet to be opened.
+    pub(super) fn of(&self, vps: VpsId, engine: EngineKind, run: u32, card: &NicConfig) -> Arc<Link> {
+        let gateway = (engine == EngineKind::Qemu).then_some(card.gateway);
+        let key = Key { run, mac: card.mac, gateway, is_isolated: card.bridge.is_none() };
         let mut links = held(&self.0);
-        match links.get(&vps).filter(|link| link.key == *key) {
-            Some(Link { network: Some(network), .. }) => Found::Ready(Arc::clone(network)),
-            Some(link) if link.began.elapsed() < RETRY_DELAY => Found::Unavailable,
-            Some(_) | None => {
-                links.insert(vps, Link { key: key.clone(), began: Instant::now(), network: None });
-                Found::Missing
-            }
+        if let Some(link) = links.get(&vps).filter(|link| link.key == key && !link.is_retry_due()) {
+            return Arc::clone(link);
+        }
+        let link = Arc::new(Link {
+            key,
+            began: Instant::now(),
+            made: OnceLock::new(),
+            turn: AtomicU8::new(0),
+            compared_at: Mutex::new(None),
+            paused_at: Mutex::new(None),
+        });
+        links.insert(vps, Arc::clone(&link));
+        link
+    }
+
+    pub(super) fn note_missing_gateway(&self, vps: VpsId) {
+        if let Some(link) = held(&self.0).get(&vps).filter(|link| link.is_settled()) {
+            held(&link.paused_at).get_or_insert_with(Instant::now);
         }
     }
 
-    pub(super) fn make(&self, place: &InstanceDir, key: &(u32, NicConfig)) -> Option<Arc<OwnedFd>> {
-        // A machine gets a new MAC address only at its next start.
-        let mac = guest(place)?.state().mac.unwrap_or(key.1.mac);
-        let made = private_link::make(&ports::tap_name(&place.name, 0), &key.1, mac);
-        let warn = |problem: &_| tracing::warn!(vps = %place.vps, "cannot ask a machine for SIP: {problem}");
-        let network = Arc::new(made.inspect_err(warn).ok()?);
-        held(&self.0).get_mut(&place.vps).filter(|link| link.key == *key)?.network =
-            Some(Arc::clone(&network));
-        Some(network)
+    /// Removes the links of servers that have ended. A test boot removes its own.
+    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<VpsId, LiveRun>) {
+        held(&self.0).retain(|vps, link| {
+            link.key.is_isolated || runs.get(vps).is_some_and(|run| run.id == link.key.run)
+        });
     }
 
-    /// Removes the links of machines that have ended.
-    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<VpsId, LiveRun>) {
-        held(&self.0).retain(|vps, link| runs.get(vps).is_some_and(|run| run.id == link.key.0));
+    pub(in crate::service) fn forget_isolated(&self, vps: VpsId) {
+        held(&self.0).retain(|own, link| *own != vps || !link.key.is_isolated);
     }
+}
+
+impl Link {
+    /// Whether it is made, or that has failed.
+    pub(super) fn is_settled(&self) -> bool {
+        self.made.get().is_some()
+    }
+
+    /// Makes the link, or waits for the thread that does. Returns its network namespace.
+    pub(super) fn open(&self, place: &InstanceDir, card: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
+        let warn = |problem: &Problem| tracing::warn!(vps = %place.vps, "cannot ask a server through its port: {problem}");
+        let made = self.made.get_or_init(|| self.make(place, card).inspect_err(warn));
+        made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
+    }
+
+    fn make(&self, place: &InstanceDir, card: &NicConfig) -> Result<Made, Problem> {
+        let guest = guest(place).ok_or_else(has_ended)?;
+        if self.key.is_isolated {
+            // Any other server has its port among the host's own interfaces.
+            if !is_test_boot(place) {
+                return Err(has_ended());
+            }
+            return Ok(Made { network: Arc::new(guest.open_isolated_network(card)?), end: None });
+        }
+        let end = End::of(guest.as_ref(), card.mac)?;
+        let network = private_link::make(&end.port_name, end.mac, self.key.gateway)?;
+        Ok(Made { network: Arc::new(network), end: Some(end) })
+    }
+
+    /// The ways to a port of the server with this main process; `None` if there is none.
+    pub(super) fn target(&self, process: &Arc<OwnedFd>, card: &NicConfig, port: u16) -> Option<Target> {
+        let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
+        let to = card.address.addr();
+        let turn = self.next_turn();
+        let leg = |way, from_port| Leg { way, from_port, to_port: port };
+        let nearby = match self.key.gateway {
+            Some(from) => {
+                leg(Way { network: Arc::clone(network?), from, to }, private_link::gateway_port(turn))
+            }
+            None => leg(way_inside(process, Some(card)), 0),
+        };
+        let outside = network
+            .filter(|_| !self.is_paused(process, card))
+            .map(|network| leg(Way::from_outside(Arc::clone(network), to, turn), 0));
+        Some(Target { outside, nearby: Some(nearby) })
+    }
+
+    fn is_paused(&self, process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
+        let mut paused_at = held(&self.paused_at);
+        paused_at.take_if(|at| PAUSE_WITHOUT_GATEWAY <= at.elapsed() || !misses_gateway(process, card));
+        paused_at.is_some()
+    }
+
+    fn next_turn(&self) -> u8 {
+        self.turn.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn is_retry_due(&self) -> bool {
+        matches!(self.made.get(), Some(Err(_))) && RETRY_DELAY <= self.began.elapsed()
+    }
+
+    fn is_comparison_due(&self) -> bool {
+        let mut compared_at = held(&self.compared_at);
+        let is_due = compared_at.is_none_or(|at| COMPARISON_INTERVAL <= at.elapsed());
+        if is_due {
+            *compared_at = Some(Instant::now());
+        }
+        is_due
+    }
+}
+
+impl End {
+    /// `given` stands in if the server does not tell its MAC address.
+    fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
+        let links = netlink::links().doing("list the host's interfaces")?;
+        let port =
+            guest.ports(&links)?.into_iter().next().ok_or_else(|| missing("the server has no port"))?;
+        Ok(Self {
+            port_number: port.number,
+            port_name: port.name.clone(),
+            mac: guest.state().mac.unwrap_or(given),
+        })
+    }
+}
+
+fn has_ended() -> Problem {
+    missing("the server does not run")
 }

@@ -145,15 +145,24 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     host.ok(make_template(fence(4), "registrar"));
     let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
     fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
+    for (number, mishap) in [(5, "ip route add blackhole 192.0.0.0/24"), (6, "ip route del default")] {
+        host.ok(make_template(fence(number), "registrar"));
+        let script = format!("#!/bin/sh\n{mishap}\nexec /usr/bin/palisade registrar\n");
+        fs::write(host.volume(number).join("rootfs/etc/services.d/registrar"), script).unwrap();
+    }
     let patient = EngineRequest::TestBoot(fence(4), RunConfig { expects_sip: true, ..host.definition(4) });
     std::thread::scope(|scope| {
         let expected = scope.spawn(|| host.ok(patient));
+        let closed = scope.spawn(|| host.ok(trial(5)));
+        let mended = scope.spawn(|| host.ok(trial(6)));
         let silent = scope.spawn(|| host.ok(trial(2)));
-        assert_eq!(host.ok(trial(1)), EngineResponse::Tried { answers_sip: true });
+        assert_eq!(host.ok(trial(1)), EngineResponse::Reached);
         assert_eq!(host.running(), []);
         assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
         assert_eq!(silent.join().unwrap(), EngineResponse::Tried { answers_sip: false });
-        assert_eq!(expected.join().unwrap(), EngineResponse::Tried { answers_sip: true });
+        assert_eq!(expected.join().unwrap(), EngineResponse::Reached);
+        assert_eq!(closed.join().unwrap(), EngineResponse::Tried { answers_sip: true });
+        assert_eq!(mended.join().unwrap(), EngineResponse::Reached);
     });
     // It must end within the limit of a boot, which a slow machine misses beside the others.
     host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use engine_protocol::{Ask, EngineRequest, EngineResponse, Needs, Reply};
+use engine_protocol::{Ask, EngineRequest, EngineResponse, Needs};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, point, vps, wait_until};
@@ -83,7 +83,7 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
     let host = Host::new(StoreKind::Btrfs);
     let answers = |number| {
         let question = Ask::Sip { card: host.definition(number).card, port: 5060 };
-        crate::questions::ask(&host, &[(number, question)]) == [Reply::Answered]
+        crate::questions::ask(&host, &[(number, question)])[0].is_only_nearby()
     };
     host.ok(make_template(fence(1), "registrar"));
     host.ok(make_template(fence(2), "busybox"));
@@ -91,7 +91,7 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
     host.start(1);
     host.start(2);
     host.run("ip link delete br9");
-    wait_until("the registrar answers without a bridge", || answers(1));
+    wait_until("the registrar answers from nearby without a bridge", || answers(1));
     assert!(!answers(2));
 }
 

@@ -1,14 +1,15 @@
 //! Running containers are asked whether they answer, by SIP and by a command.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, UdpSocket};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::thread;
 
-use engine_protocol::Reply::{Answered, Silent, Unknown};
+use engine_protocol::Reply::{Answered, Nearby, Silent, Unknown, WithoutGateway};
 use engine_protocol::{Ask, EngineRequest, EngineResponse, NicConfig, Question, Reply};
-use log_format::event::{AddressFilter, StoreKind};
+use log_format::event::{AddressFilter, InboundPorts, StoreKind, VpsOption};
 
-use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, need_root, vps, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 use crate::vitals::{set_frozen, vitals_once};
 
@@ -47,14 +48,19 @@ pub(crate) fn is_bridge_quiet(host: &Host) -> bool {
 /// Ignores the first request, and challenges the same one when it is sent again.
 fn answer_the_second_datagram(socket: &UdpSocket) {
     let (mut first, mut second) = ([0; 1_024], [0; 1_024]);
-    socket.recv(&mut first).unwrap();
-    let (_, from) = socket.recv_from(&mut second).unwrap();
+    let (_, from) = socket.recv_from(&mut first).unwrap();
+    while socket.recv_from(&mut second).unwrap().1 != from {
+        second.fill(0);
+    }
     socket.send_to(b"SIP/2.0 401 Unauthorized\r\n\r\n", from).unwrap();
     assert!(first == second && first.starts_with(b"OPTIONS sip:[fd09::1]:5070 SIP/2.0\r\nVia: SIP/2.0/UDP"));
 }
 
+/// Answers the first connection that is not the container's own.
 fn answer_one_connection(listener: &TcpListener, answer: &[u8]) {
-    let (mut stream, _) = listener.accept().unwrap();
+    let is_stranger =
+        |stream: &TcpStream| stream.peer_addr().unwrap().ip() != stream.local_addr().unwrap().ip();
+    let mut stream = listener.incoming().map(Result::unwrap).find(is_stranger).unwrap();
     let lines = BufReader::new(&stream).lines().map(Result::unwrap);
     let request: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
     stream.write_all(answer).unwrap();
@@ -62,18 +68,21 @@ fn answer_one_connection(listener: &TcpListener, answer: &[u8]) {
 }
 
 #[test]
-fn a_container_is_asked_for_sip_without_a_packet_on_its_port() {
+fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
-    let definition = in_mode(&host, 1, AddressFilter::On);
+    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    definition.options.push(VpsOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
     let (v4, v6) = (definition.card.clone().unwrap(), definition.more_addresses[0].clone());
     assert_eq!(ask(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
     host.ok(EngineRequest::Start(fence(1), definition));
-    host.run("ip address flush dev br9");
     count_on_bridge(&host);
     wait_until("the registrar answers", || ask(&host, &[(1, sip(&v4, 5_060))]) == [Answered]);
-    wait_until("IPv6 is ready", || in_guest(&host, 1, || UdpSocket::bind("[fd09::1]:0").is_ok()));
+    let neighbour_search = || ask(&host, &[(1, Ask::Gateway(v6.clone()))]) == [Answered];
+    wait_until("IPv6 is ready", || {
+        in_guest(&host, 1, || UdpSocket::bind("[fd09::1]:0").is_ok()) && neighbour_search()
+    });
 
     let udp = |port: u16| in_guest(&host, 1, || UdpSocket::bind(("::", port)).unwrap());
     let tcp = |port: u16| in_guest(&host, 1, || TcpListener::bind(("::", port)).unwrap());
@@ -101,9 +110,96 @@ fn a_container_is_asked_for_sip_without_a_packet_on_its_port() {
     ];
     assert_eq!(ask(&host, &questions), expected);
     servers.into_iter().for_each(|server| server.join().unwrap());
-    assert_eq!(ask(&host, &vec![(1, sip(&v4, 5_060)); 100]), [Answered; 100]);
     assert!(is_bridge_quiet(&host));
     assert_eq!(filtered(&host, 1), []);
+
+    no_customer_pays_for_questions(&host, &v4);
+    the_sources_take_turns(&host, &v4);
+    a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(&host, &v4);
+    a_new_mac_address_is_followed(&host, &v4);
+}
+
+fn no_customer_pays_for_questions(host: &Host, card: &NicConfig) {
+    let billed = || {
+        let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![vps(1)])) else {
+            panic!("another answer")
+        };
+        all[0].1.received_bytes.unwrap() + all[0].1.sent_bytes.unwrap()
+    };
+    let before = billed();
+    assert_eq!(ask(host, &vec![(1, sip(card, 5_060)); 100]), [Answered; 100]);
+    // They have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
+    assert!(billed() - before < 3_000);
+    host.run("busybox ping -c 1 -s 5000 10.9.0.1");
+    assert!(10_000 < billed() - before);
+}
+
+/// fail2ban counts the requests of each address.
+fn the_sources_take_turns(host: &Host, card: &NicConfig) {
+    let socket = in_guest(host, 1, || UdpSocket::bind("0.0.0.0:5076").unwrap());
+    let server = thread::spawn(move || {
+        let mut sources = BTreeSet::new();
+        while sources.len() < 20 {
+            let (_, from) = socket.recv_from(&mut [0; 1_024]).unwrap();
+            if from.to_string().starts_with("192.0.0.") {
+                socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", from).unwrap();
+                sources.insert(from.ip());
+            }
+        }
+    });
+    assert_eq!(ask(host, &vec![(1, sip(card, 5_076)); 20]), [Answered; 20]);
+    wait_until("twenty sources have asked", || server.is_finished());
+}
+
+/// Runs a program of the host in the container's network.
+fn in_network(host: &Host, line: &str) -> String {
+    host.run(&format!("nsenter --net=/proc/{}/ns/net {line}", host.init(1)))
+}
+
+fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, card: &NicConfig) {
+    let questions = [(1, sip(card, 5_060)), (1, sip(card, 5_075)), (1, Ask::Gateway(card.clone()))];
+    assert_eq!(ask(host, &questions), [Answered, Silent, Answered]);
+    in_network(
+        host,
+        "nft add table ip guest { chain in { type filter hook input priority 0 ; iifname eth0 drop ; } ; }",
+    );
+    assert_eq!(ask(host, &questions), [Nearby, Silent, Answered]);
+    in_network(host, "nft delete table ip guest");
+
+    host.run("ip address delete 10.9.0.254/24 dev br9");
+    in_network(host, "ip neighbour flush dev eth0");
+    assert_eq!(ask(host, &questions), [WithoutGateway, Silent, Silent]);
+    host.run("ip address add 10.9.0.254/24 dev br9");
+    wait_until("it has its gateway again", || ask(host, &questions) == [Answered, Silent, Answered]);
+}
+
+fn a_new_mac_address_is_followed(host: &Host, card: &NicConfig) {
+    host.ok(EngineRequest::SetMac(fence(1), mac(7)));
+    let changed = NicConfig { mac: mac(7), ..card.clone() };
+    wait_until("it answers at its new MAC address", || ask(host, &[(1, sip(&changed, 5_060))]) == [Answered]);
+}
+
+#[test]
+fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "registrar"));
+    let definition = in_mode(&host, 1, AddressFilter::On);
+    let questions = Vec::from_iter(definition.addresses().map(|card| (1, sip(card, 5_060))));
+    host.ok(EngineRequest::Start(fence(1), definition));
+    wait_until("the registrar answers", || ask(&host, &questions[..1]) == [Answered]);
+    let routes =
+        || in_network(&host, "ip route show default") + &in_network(&host, "ip -6 route show default");
+
+    host.shell(1, "ip link set eth0 down; ip address flush dev eth0; ip link set eth0 up");
+    wait_until("it has both routes", || routes().contains("10.9.0.254") && routes().contains("fd09::fe"));
+    wait_until("it answers again", || ask(&host, &questions[..1]) == [Answered]);
+    assert!(host.reaches("fd09::1"));
+
+    host.shell(1, "ip route replace default via 10.9.0.99; ip -6 route del default");
+    wait_until("it has the route of IPv6 again", || routes().contains("fd09::fe"));
+    assert!(routes().contains("10.9.0.99") && !routes().contains("10.9.0.254"));
+    assert_eq!(ask(&host, &questions[..1]), [Nearby]);
 }
 
 #[test]

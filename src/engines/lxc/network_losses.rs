@@ -1,0 +1,193 @@
+//! Finds the addresses and default routes that a container was given and has lost, as by a restart
+//! of its networking, and decides when they are put back.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read;
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use log_format::event::Nic;
+
+use crate::engine::{Guest, InstanceDir};
+
+/// The most that is read of a container's routes. With more, its losses are unknown.
+const MAX_TABLE_BYTES: u64 = 256 << 10;
+/// A loss is mended at the second look that finds it. At the first, a script of the guest may be
+/// about to do that itself, and would fail.
+const FIRST_ATTEMPT_AT_LOOK: u32 = 2;
+/// The looks between two attempts at the same loss: a minute.
+const LOOKS_BETWEEN_ATTEMPTS: u32 = 20;
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Losses {
+    pub(crate) addresses: BTreeSet<IpAddr>,
+    lacks_route_v4: bool,
+    lacks_route_v6: bool,
+}
+
+/// A network namespace's files in `/proc/PID/net`.
+struct Tables {
+    fib_trie: String,
+    route: String,
+    if_inet6: String,
+    ipv6_route: String,
+}
+
+impl Losses {
+    /// What the container with this first process lacks. Each family of the `given` addresses has
+    /// come with a default route.
+    pub(crate) fn of(init: u32, given: &[IpNet]) -> Option<Self> {
+        let read = |name| read_table(init, name);
+        let has_v6 = given.iter().any(|own| own.addr().is_ipv6());
+        let read_v6 = |name| if has_v6 { read(name) } else { Some(String::new()) };
+        let tables = Tables {
+            fib_trie: read("fib_trie")?,
+            route: read("route")?,
+            if_inet6: read_v6("if_inet6").unwrap_or_default(),
+            ipv6_route: read_v6("ipv6_route").unwrap_or_default(),
+        };
+        Some(Self::in_tables(&tables, given))
+    }
+
+    fn in_tables(tables: &Tables, given: &[IpNet]) -> Self {
+        let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
+        let has_v4 = given.iter().any(|own| own.addr().is_ipv4());
+        // A guest that has switched IPv6 off has not even a link-local address on its cards.
+        let is_card =
+            |line: &str| line.split_whitespace().last().is_some_and(|name| name.starts_with(Nic::PREFIX));
+        let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_card);
+        let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|own| own.is_ipv4() || wants_v6));
+        Self {
+            lacks_route_v4: has_v4 && !tables.route.lines().any(is_default_v4),
+            lacks_route_v6: wanted.iter().any(IpAddr::is_ipv6)
+                && !tables.ipv6_route.lines().any(is_default_v6),
+            addresses: wanted.into_iter().filter(|own| !present.contains(own)).collect(),
+        }
+    }
+
+    pub(super) const fn lacks_route_via(&self, gateway: IpAddr) -> bool {
+        if gateway.is_ipv4() { self.lacks_route_v4 } else { self.lacks_route_v6 }
+    }
+}
+
+/// Follows the losses of one run of a container.
+#[derive(Default)]
+pub(crate) struct Mender {
+    losses: Losses,
+    /// The looks in a row that have found them.
+    looks: u32,
+}
+
+impl Mender {
+    pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(3);
+
+    /// Takes what a look has found. Returns whether to put that back now.
+    pub(crate) fn is_due(&mut self, losses: Losses) -> bool {
+        if losses != self.losses || losses == Losses::default() {
+            *self = Self { losses, looks: 0 };
+        }
+        self.looks = self.looks.saturating_add(1);
+        self.looks % LOOKS_BETWEEN_ATTEMPTS == FIRST_ATTEMPT_AT_LOOK
+    }
+
+    /// Whether the losses have outlasted an attempt.
+    pub(crate) const fn has_tried(&self) -> bool {
+        FIRST_ATTEMPT_AT_LOOK < self.looks
+    }
+}
+
+pub(crate) fn restore(place: &InstanceDir, guest: &dyn Guest) {
+    match guest.restore_network() {
+        Ok(()) => tracing::info!(vps = %place.vps, "gave a server its lost address or default route back"),
+        Err(problem) => {
+            tracing::warn!(vps = %place.vps, "cannot give a server its address or route back: {problem}")
+        }
+    }
+}
+
+fn read_table(process: u32, name: &str) -> Option<String> {
+    let file = File::open(format!("/proc/{process}/net/{name}")).ok()?;
+    let mut bytes = Vec::new();
+    let length = file.take(MAX_TABLE_BYTES).read_to_end(&mut bytes).ok()?;
+    (u64::try_from(length).ok()? < MAX_TABLE_BYTES).then(|| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The addresses of a network namespace, from its files `fib_trie` and `if_inet6`.
+fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
+    let mut leaf = None;
+    let mut found = BTreeSet::new();
+    for line in routes.lines().map(str::trim) {
+        match line.strip_prefix("|-- ") {
+            Some(address) => leaf = address.parse::<IpAddr>().ok(),
+            None => found.extend(leaf.filter(|_| line == "/32 host LOCAL")),
+        }
+    }
+    let v6 = v6.lines().filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok());
+    found.extend(v6.map(|bits| IpAddr::from(Ipv6Addr::from(bits))));
+    found
+}
+
+/// The eighth column of `route` is the mask.
+fn is_default_v4(line: &str) -> bool {
+    line.split_whitespace().nth(7) == Some("00000000")
+}
+
+/// The second column of `ipv6_route` is the prefix's length. The kernel's own last resort has the
+/// highest metric.
+fn is_default_v6(line: &str) -> bool {
+    let column = |place| line.split_whitespace().nth(place);
+    column(1) == Some("00") && column(5) != Some("ffffffff")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TRIE: &str = "Main:\n  +-- 10.0.0.0/24 2 0 2\n     |-- 10.0.0.0\n        /24 link UNICAST\n     \
+                        |-- 10.0.0.7\n        /32 host LOCAL\n     |-- 10.0.0.255\n        /32 link BROADCAST\n";
+    const SUBNET: &str = "eth0\t0000000A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n";
+    const THROUGH_VPN: &str = "tun0\t00000000\t0100080A\t0003\t0\t0\t0\t00000000\t0\t0\t0\n";
+    const LINK_LOCAL: &str = "fe800000000000000000000000000007 02 40 20 80     eth0\n";
+    const LAST_RESORT: &str = "0 00 0 00 0 ffffffff 00000001 00000000 00200200       lo\n";
+
+    #[test]
+    fn only_local_routes_are_addresses() {
+        let found = local_addresses(TRIE, "20010db8000000000000000000000007 02 40 00 80     eth0\n");
+        assert_eq!(Vec::from_iter(found.iter().map(IpAddr::to_string)), ["10.0.0.7", "2001:db8::7"]);
+    }
+
+    #[test]
+    fn a_default_route_of_the_guest_and_ipv6_that_it_has_switched_off_are_no_losses() {
+        assert_eq!(losses(THROUGH_VPN, ""), Losses::default());
+        assert_eq!(losses(SUBNET, ""), Losses { lacks_route_v4: true, ..Losses::default() });
+        let addresses = ["2001:db8::7".parse().unwrap()].into();
+        assert_eq!(
+            losses(THROUGH_VPN, LINK_LOCAL),
+            Losses { addresses, lacks_route_v4: false, lacks_route_v6: true }
+        );
+    }
+
+    #[test]
+    fn a_loss_is_mended_at_its_second_look_and_then_once_a_minute() {
+        let attempts = |is_lost: fn(u32) -> bool| {
+            let mut mender = Mender::default();
+            let found = |look| losses(if is_lost(look) { SUBNET } else { THROUGH_VPN }, "");
+            Vec::from_iter((1..50).filter(|look| mender.is_due(found(*look))))
+        };
+        assert_eq!(attempts(|_| true), [2, 22, 42]);
+        assert!(attempts(|look| look % 2 == 0).is_empty());
+        assert!(attempts(|_| false).is_empty());
+    }
+
+    fn losses(route: &str, if_inet6: &str) -> Losses {
+        let tables = Tables {
+            fib_trie: TRIE.to_owned(),
+            route: route.to_owned(),
+            if_inet6: if_inet6.to_owned(),
+            ipv6_route: LAST_RESORT.to_owned(),
+        };
+        Losses::in_tables(&tables, &["10.0.0.7/24", "2001:db8::7/64"].map(|own| own.parse().unwrap()))
+    }
+}

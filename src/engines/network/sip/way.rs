@@ -1,0 +1,43 @@
+//! The way on which a host reaches a server as a phone would: through its port, and from outside
+//! its subnet.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use ipnet::{Ipv4Net, Ipv6Net};
+use log_format::event::Problem;
+
+use crate::network::wake::inside;
+
+/// The addresses from which servers are asked. No router passes them (RFC 6890), so no phone has
+/// one. They take turns, so that fail2ban in a guest sees too few requests from each to ban it.
+pub(crate) const SOURCES_V4: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(192, 0, 0, 128), 25);
+pub(crate) const SOURCES_V6: Ipv6Net =
+    Ipv6Net::new_assert(Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0x80), 121);
+
+/// Every packet between `from` and `to` passes, and none crosses a bridge.
+#[derive(Clone)]
+pub(crate) struct Way {
+    /// The network namespace in which sockets are made, or a process in it.
+    pub(crate) network: Arc<OwnedFd>,
+    pub(crate) from: IpAddr,
+    /// The server's address.
+    pub(crate) to: IpAddr,
+}
+
+impl Way {
+    /// The way from the source whose turn it is.
+    pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, turn: u8) -> Self {
+        let from = match to {
+            IpAddr::V4(_) => Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(turn)).into(),
+            IpAddr::V6(_) => Ipv6Addr::from_bits(SOURCES_V6.network().to_bits() | u128::from(turn)).into(),
+        };
+        Self { network, from, to }
+    }
+
+    /// Runs `work` on a thread of its own in the namespace. Sockets that it opens stay there.
+    pub(crate) fn enter<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Problem> {
+        inside(&self.network, || Ok(work()))
+    }
+}

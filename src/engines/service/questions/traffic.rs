@@ -1,0 +1,115 @@
+//! Takes what the host's own checks send and receive off the counters of a server's port, so that no
+//! customer pays for it.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use log_format::ids::VpsId;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::InstanceDir;
+use crate::network::netlink::Link;
+use crate::network::sip::private_link;
+use crate::network::traffic::Traffic;
+use crate::process::boot_id;
+use crate::records::{self, held};
+use crate::service::runs::LiveRun;
+
+/// The file in a server's folder that keeps its [`Tally`], since a port outlasts the service.
+const FILE: &str = "check-traffic.json";
+/// The file is written whenever the checks have sent so much more: about once an hour.
+const SAVE_AFTER_BYTES: u64 = 256 << 10;
+
+#[derive(Default)]
+pub(in crate::service) struct CheckTraffic(Mutex<BTreeMap<VpsId, Tally>>);
+
+/// All counts are as the port has them.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct Tally {
+    /// The interface indexes of the port, and of its present link.
+    port: u32,
+    link: u32,
+    /// What that link has carried, and what all links to the port have.
+    of_link: Traffic,
+    of_checks: Traffic,
+    /// The last result. A counter that goes back would be taken for a new one, and billed again.
+    rest: Traffic,
+}
+
+impl CheckTraffic {
+    /// The traffic of a server's first port without that of the checks.
+    pub(in crate::service) fn take_off(
+        &self,
+        place: &InstanceDir,
+        port: &Link,
+        links: &[Link],
+        traffic: &BTreeMap<u32, Traffic>,
+    ) -> Option<Traffic> {
+        let of_port = *traffic.get(&port.number)?;
+        let link = private_link::leading_to(links, port)
+            .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
+        let known = held(&self.0).get(&place.vps).copied();
+        let before = known.or_else(|| saved(place)).filter(|tally| tally.port == port.number);
+        let before = before.unwrap_or(Tally { port: port.number, ..Tally::default() });
+        let tally = before.after(of_port, link);
+        held(&self.0).insert(place.vps, tally);
+        if before.of_checks.sent_bytes / SAVE_AFTER_BYTES != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES {
+            let _stays_in_memory =
+                records::replace_without_sync(&place.folder.join(FILE), &(boot_id(), tally));
+        }
+        Some(tally.rest)
+    }
+
+    pub(in crate::service) fn keep_only(&self, runs: &BTreeMap<VpsId, LiveRun>) {
+        held(&self.0).retain(|vps, _| runs.contains_key(vps));
+    }
+}
+
+fn saved(place: &InstanceDir) -> Option<Tally> {
+    let (boot, tally): (String, Tally) = records::read(&place.folder.join(FILE)).ok()??;
+    (boot == boot_id()).then_some(tally)
+}
+
+impl Tally {
+    /// Takes the counters of the port, and the index and counters of its link.
+    fn after(mut self, of_port: Traffic, link: Option<(u32, Traffic)>) -> Self {
+        if let Some((number, counted)) = link {
+            // What the link receives, the port sends.
+            let now = Traffic { received_bytes: counted.sent_bytes, sent_bytes: counted.received_bytes };
+            let before = if number == self.link { self.of_link } else { Traffic::default() };
+            self.of_checks =
+                each(self.of_checks, each(now, before, u64::saturating_sub), u64::saturating_add);
+            self.link = number;
+            self.of_link = each(now, before, u64::max);
+        }
+        self.rest = each(self.rest, each(of_port, self.of_checks, u64::saturating_sub), u64::max);
+        self
+    }
+}
+
+/// Combines two counts in each direction.
+fn each(one: Traffic, other: Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
+    Traffic {
+        received_bytes: combine(one.received_bytes, other.received_bytes),
+        sent_bytes: combine(one.sent_bytes, other.sent_bytes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_traffic_of_all_links_is_taken_off_and_the_rest_never_goes_back() {
+        let traffic = |received_bytes, sent_bytes| Traffic { received_bytes, sent_bytes };
+        let first = Tally::default().after(traffic(1_000, 2_000), Some((7, traffic(300, 100))));
+        assert_eq!(first.rest, traffic(900, 1_700));
+        // The link has counted a packet that the port has not.
+        let second = first.after(traffic(1_000, 2_000), Some((7, traffic(350, 100))));
+        assert_eq!(second.rest, first.rest);
+        let without_link = second.after(traffic(1_500, 2_050), None);
+        assert_eq!(without_link.rest, traffic(1_400, 1_700));
+        let new_link = without_link.after(traffic(1_510, 2_070), Some((8, traffic(20, 10))));
+        assert_eq!(new_link.rest, without_link.rest);
+    }
+}
