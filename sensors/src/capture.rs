@@ -275,6 +275,10 @@ const RESPONSES: &str = "(udp[8:4] = 0x5349502f) or (tcp[(tcp[12] & 0xf0) >> 2:4
     or (ip6[6] = 17 and ip6[48:4] = 0x5349502f) \
     or (ip6[6] = 6 and ip6[40 + ((ip6[52] & 0xf0) >> 2):4] = 0x5349502f)";
 
+/// The addresses from which a host checks its servers. That crosses no bridge, but the device `any`
+/// has every port.
+const OWN_CHECKS: &str = "net 192.0.0.128/25 or net 2001:2::80/121";
+
 /// Builds the kernel's filter: these ports over UDP and TCP, fragments (which have no ports), and
 /// whole tunnels and PPPoE sessions; on Ethernet also inside one or two VLAN tags. `vlan` moves
 /// every later offset of the expression, so the plain case comes first.
@@ -301,11 +305,8 @@ pub fn filter(link: LinkType, ports: &[PortRange]) -> String {
             let wanted = format!("{wanted} or (ether proto 0x8864)");
             format!("{wanted} or (vlan and ({wanted} or (vlan and ({wanted}))))")
         }
-        LinkType::LinuxCooked
-        | LinkType::LinuxCooked2
-        | LinkType::RawIp
-        | LinkType::Loopback
-        | LinkType::Other(_) => wanted,
+        LinkType::LinuxCooked | LinkType::LinuxCooked2 => format!("not ({OWN_CHECKS}) and ({wanted})"),
+        LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => wanted,
     }
 }
 

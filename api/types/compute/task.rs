@@ -75,6 +75,8 @@ pub struct VpsTask {
     pub pause_ms: Option<u32>,
     /// For a test boot (drill): whether the booted copy answered SIP.
     pub answers_sip: Option<bool>,
+    /// For a test boot that answered: whether it did so from outside its subnet, as to a phone.
+    pub answers_strangers: Option<bool>,
     /// For a replication or backup task: the test boot of the recovery point or backup that it
     /// made.
     pub check: Option<PointCheck>,
@@ -274,6 +276,7 @@ words! {
         RunCommand = "run_command",
         AwaitService = "await_service",
         AwaitRollback = "await_rollback",
+        CheckService = "check_service",
     }
 }
 

@@ -338,10 +338,12 @@ named! {
         AwaitIdleAgain = "await_idle_again",
         /// Run the command of an update. It runs once: a repeated step fails instead.
         RunCommand = "run_command",
-        /// Wait until the server passes its check, and has its trunks and phones.
+        /// Wait until the server serves as it did before its update or its move.
         AwaitService = "await_service",
         /// After a failed update, wait for a moment without a call for the rollback.
         AwaitRollback = "await_rollback",
+        /// Find out whether phones would reach the server, before a move stops it.
+        CheckService = "check_service",
     }
 }
 
@@ -378,7 +380,8 @@ pub enum Output {
     /// The former host did not answer, and its lease (its time-limited right to run the server) has
     /// expired.
     Lapsed,
-    /// Whether the server answered SIP, in a test boot or in service just before its snapshot.
+    /// Whether the server answered SIP, if only from nearby: in a test boot, or in service just
+    /// before its snapshot or its move.
     Tried(bool),
     /// The image is unpacked. The number is the size of its files in bytes.
     Unpacked(u64),
@@ -398,6 +401,15 @@ pub enum Output {
     Ran(Box<CommandRun>),
     /// Like [`Self::Unpacked`], for an image that turned out to be the export of a server.
     UnpackedExport(u64),
+    /// Like [`Self::Tried`], for a server that has passed its check on the phones' way.
+    Reached,
+}
+
+impl Output {
+    /// Whether the step's server has passed its check, if only from nearby.
+    pub const fn has_answered(&self) -> bool {
+        matches!(self, Self::Tried(true) | Self::Reached)
+    }
 }
 
 /// A step is done.
@@ -428,6 +440,7 @@ impl JobStepDone {
             Output::Unpacked(bytes) | Output::UnpackedExport(bytes) | Output::Uploaded(bytes) => {
                 out.word("bytes", bytes)
             }
+            Output::Reached => out.word("reached", true),
             Output::Overdue => out.word("overdue", true),
             Output::Arrived(millis) => out.word("pause_millis", millis),
             Output::Measured(bytes) => out.word("bytes", bytes),

@@ -110,6 +110,8 @@ pub enum Feature {
     InboundPorts,
     /// Hosts encrypt their tunnels.
     EncryptedTunnels,
+    /// Moves and restore tests know whether a server has answered on the phones' way.
+    PhonesWay,
 }
 
 impl Feature {
@@ -153,6 +155,7 @@ impl Feature {
             | Self::GuardedHosts
             | Self::InboundPorts
             | Self::EncryptedTunnels
+            | Self::PhonesWay
             | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level
@@ -209,6 +212,7 @@ impl Event {
                     Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
                     Output::Measured(_) | Output::Fenced(_) => Some(Level::new(16)),
                     Output::Ran(_) | Output::UnpackedExport(_) => Some(Level::new(17)),
+                    Output::Reached => Some(Level::new(18)),
                     _ => None,
                 }),
                 ComputeEvent::BatchOrdered(order) => {
@@ -342,6 +346,7 @@ impl Step {
             Self::CheckHardware | Self::Migrate | Self::CheckArrival => 14,
             Self::Fence | Self::Attach | Self::Detach => 16,
             Self::AwaitIdleAgain | Self::RunCommand | Self::AwaitService | Self::AwaitRollback => 17,
+            Self::CheckService => 18,
         })
     }
 }

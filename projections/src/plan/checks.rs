@@ -20,6 +20,11 @@ pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<
     Ask::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
 }
 
+/// Asks whether a server has the gateway of its first card; `None` if it has no card.
+pub fn gateway_question(compute: &Compute, vps: &Vps) -> Option<Ask> {
+    run_config(compute, &vps.profile, &vps.place.pool).card.map(Ask::Gateway)
+}
+
 pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
     // settings.

@@ -2,7 +2,7 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
 use ipnet::IpNet;
-use log_format::event::{JobKind, Nic, NicAddress, Output, Point, SnapshotPurpose, Step, VpsOption, VpsSpec};
+use log_format::event::{JobKind, Nic, NicAddress, Point, SnapshotPurpose, Step, VpsOption, VpsSpec};
 use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -42,7 +42,7 @@ impl Manifests<'_> {
         let (vps, taken) = (self.compute.vps(job.vps()?)?, job.result_of(Step::Snapshot)?);
         Some(Manifest {
             point: Some(job.point()),
-            answers_sip: taken.output == Output::Tried(true),
+            answers_sip: taken.output.has_answered(),
             ..self.of_spec(vps.id, &vps.profile, taken.at)
         })
     }

@@ -283,7 +283,12 @@ impl Reconciler {
         let is_cheap = |planned: &PlannedAction| {
             matches!(
                 planned.action,
-                Action::Report(_) | Action::AwaitIdle(_) | Action::RunCommand(_) | Action::AwaitService(_)
+                Action::Report(_)
+                    | Action::AwaitIdle(_)
+                    | Action::RunCommand(_)
+                    | Action::AwaitService(_)
+                    | Action::CheckService(_)
+                    | Action::AwaitArrival(_)
             )
         };
         let counts = |(planned, stage): &&(PlannedAction, Stage)| {
@@ -384,6 +389,8 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
         | Action::AwaitIdle(_)
         | Action::RunCommand(_)
         | Action::AwaitService(_)
+        | Action::CheckService(_)
+        | Action::AwaitArrival(_)
         | Action::Report(_)
         | Action::CheckHardware(_)
         | Action::Remote(_) => false,

@@ -73,6 +73,10 @@ pub enum Action {
     RunCommand(JobId),
     /// Wait until the server of this update serves as it did before.
     AwaitService(JobId),
+    /// Find out whether phones would reach the server of this move.
+    CheckService(JobId),
+    /// Wait until the server of this move is reached as it was before.
+    AwaitArrival(JobId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
     /// Carry out this job's step with a repository or a site, which needs their secrets.
@@ -124,6 +128,8 @@ impl PlannedAction {
                     Output::Stopped(stop)
                 } else if let EngineResponse::Tried { answers_sip } = answer {
                     Output::Tried(answers_sip)
+                } else if answer == EngineResponse::Reached {
+                    Output::Reached
                 } else if let EngineResponse::Bytes(bytes) = answer {
                     Output::Unpacked(bytes)
                 } else if let EngineResponse::BytesOfExport(bytes) = answer {
@@ -457,6 +463,7 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
     Some(Action::Request(order, None))
 }
 
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each step")]
 fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
     let (own, vps) = (|| fence(compute, job.vps()?), || compute.vps(job.vps()?));
     let order = match (step, &job.work) {
@@ -489,8 +496,15 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return job.vps().map(Action::AwaitIdle);
         }
         (Step::RunCommand, _) => return Some(Action::RunCommand(job.id)),
-        (Step::AwaitService, _) => return Some(Action::AwaitService(job.id)),
-        (Step::Start | Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _) => {
+        (Step::CheckService, _) => return Some(Action::CheckService(job.id)),
+        (Step::AwaitService, JobKind::Update { .. }) => return Some(Action::AwaitService(job.id)),
+        (Step::AwaitService, _) if job.output_of(Step::CheckService).is_some_and(Output::has_answered) => {
+            return Some(Action::AwaitArrival(job.id));
+        }
+        (
+            Step::Start | Step::AwaitService | Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback,
+            _,
+        ) => {
             let result = Ok(Output::Done);
             return Some(Action::Report(Report::Step { job: job.id, step, failures: job.failures, result }));
         }

@@ -71,7 +71,11 @@ impl Site {
         }
         let is_in_process = matches!(
             flight.planned.action,
-            Action::AwaitIdle(_) | Action::RunCommand(_) | Action::AwaitService(_)
+            Action::AwaitIdle(_)
+                | Action::RunCommand(_)
+                | Action::AwaitService(_)
+                | Action::CheckService(_)
+                | Action::AwaitArrival(_)
         );
         if !is_in_process && !needs_process && self.prng.chance(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
@@ -134,7 +138,10 @@ impl Site {
             Action::RunCommand(job) | Action::AwaitService(job) => {
                 self.update(host, *job, flight, around).map(|result| planned.report_step(result))
             }
-            Action::CheckHardware(_) => flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done))),
+            Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::Tried(true)))),
+            Action::CheckHardware(_) | Action::AwaitArrival(_) => {
+                flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done)))
+            }
             Action::Migrate(machine) => {
                 self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
             }
@@ -226,6 +233,8 @@ impl Site {
             | Action::AwaitIdle(_)
             | Action::RunCommand(_)
             | Action::AwaitService(_)
+            | Action::CheckService(_)
+            | Action::AwaitArrival(_)
             | Action::Report(_)
             | Action::Remote(_)
             | Action::CheckHardware(_)

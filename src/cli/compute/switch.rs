@@ -243,4 +243,9 @@ pub(super) fn print_test_boot_result(task: &VpsTask) {
     };
     let (name, host) = (tasks::server_name(task), plain(&task.host.name));
     println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
+    if task.answers_strangers == Some(false) {
+        println!(
+            "attention: it answered no request from outside its subnet; check that its firewall lets the phones in on eth0"
+        );
+    }
 }

@@ -14,6 +14,7 @@ mod leaving;
 pub(crate) mod manifests;
 mod migration;
 pub(crate) mod points;
+mod reach;
 pub(crate) mod reconciler;
 mod remotes;
 mod repositories;

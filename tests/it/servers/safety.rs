@@ -77,6 +77,33 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
 }
 
 #[test]
+fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
+    let Some(lab) = Lab::start("a_move_turns_back_from_a_host") else { return };
+    let add_gateway = |place| ip(&lab, place, "address add 10.88.0.1/24 dev br1");
+    for place in [Host1, Host2] {
+        ip(&lab, place, "link add br1 up type bridge");
+    }
+    add_gateway(Host1);
+    lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
+    lab.run("vps create pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
+    let answers_on = |host: &str| {
+        let server = lab.vps("pbx1");
+        server["service"]["state"] == "answering" && server["host"]["name"] == host
+    };
+    wait_until("it answers", || answers_on("host1"));
+
+    let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2 --now");
+    assert!(code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"), "{said}");
+    assert!(said.contains("its gateway does not answer it"), "{said}");
+    wait_until("it answers at its source", || answers_on("host1"));
+
+    lab.settle();
+    add_gateway(Host2);
+    lab.run("vps move pbx1 --to host2 --now");
+    wait_until("it answers at its target", || answers_on("host2"));
+}
+
+#[test]
 fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let Some(lab) = Lab::start("a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed") else {
         return;

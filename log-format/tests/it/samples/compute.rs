@@ -47,6 +47,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
         super::returns::events(),
         surveys_of([Virtualization::ActiveUpTo(CpuModel::V2)]),
         super::returns::inbound_ports(),
+        super::returns::phones_way(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events

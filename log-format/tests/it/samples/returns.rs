@@ -88,6 +88,12 @@ pub(super) fn inbound_ports() -> Vec<Event> {
     vec![ServerRemembered { vps: subject().id, profile: closed }.into()]
 }
 
+pub(super) fn phones_way() -> Vec<Event> {
+    vec![
+        JobStepDone { job: JobId::new([0xe2; 16]), step: Step::CheckService, output: Output::Reached }.into(),
+    ]
+}
+
 fn carried_record() -> Event {
     RecordCarried { part: 0, host_name: "host1".to_owned(), is_of_present_customers: true, bytes: vec![1, 2] }
         .into()

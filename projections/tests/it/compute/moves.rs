@@ -75,6 +75,58 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
 }
 
+/// A move of a telephone system that has started at its target, and had this result before.
+fn started_after(before: Output) -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.report(ONE, Report::SipAnswered(cluster.pbx, 5060));
+    cluster.move_until(Step::CheckService);
+    assert_eq!(cluster.actions(ONE)[0], Action::CheckService(cluster.job().id));
+    cluster.answer(Ok(before));
+    cluster.work_until(Some(Step::AwaitService));
+    cluster
+}
+
+#[test]
+fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
+    for before in [Output::Reached, Output::Tried(true)] {
+        let mut cluster = started_after(before);
+        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
+        assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
+        cluster.answer(trouble(ProblemCode::EngineFailed));
+        assert!(matches!(cluster.actions(TWO)[0], Action::Request(EngineRequest::Stop(..), _)));
+        assert_eq!(cluster.actions(ONE), [], "it must not run twice");
+        cluster.answer(Ok(Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 })));
+        assert_eq!(cluster.why_failed(), "pbx is not reached on host2, so it goes on at host1: it broke");
+        assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
+        assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
+    }
+}
+
+#[test]
+fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
+    let mut reached = started_after(Output::Reached);
+    reached.answer(Ok(Output::Done));
+
+    let mut never_reached = started_after(Output::Tried(false));
+    assert!(matches!(never_reached.actions(TWO)[0], Action::Report(_)));
+    never_reached.answer(Ok(Output::Done));
+
+    let mut switched_off = started_after(Output::Reached);
+    switched_off.grant(ComputeCommand::Stop(switched_off.pbx, None));
+    switched_off.due();
+    switched_off.answer(Ok(Output::Done));
+
+    let mut without_source = started_after(Output::Reached);
+    without_source.lose(ONE);
+    without_source.answer(trouble(ProblemCode::EngineFailed));
+
+    for cluster in [reached, never_reached, switched_off, without_source] {
+        assert!(matches!(cluster.job().end, Some((_, JobOutcome::Completed))));
+        let pbx = cluster.vps("pbx");
+        assert_eq!((pbx.place.host, pbx.former_place.as_ref().map(|place| place.host)), (TWO, Some(ONE)));
+    }
+}
+
 #[test]
 fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
     let mut cluster = Cluster::new();

@@ -16,9 +16,13 @@ impl Cluster {
 
     /// Makes a backup while the server answers SIP or not, and checks it.
     pub(super) fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) {
+        self.back_up_after(Output::Tried(answers_sip), check);
+    }
+
+    fn back_up_after(&mut self, asked: Output, check: Result<Output, Problem>) {
         self.grant(ComputeCommand::Run("nightly".to_owned()));
         self.due();
-        self.answer(Ok(Output::Tried(answers_sip)));
+        self.answer(Ok(asked));
         self.work_until(None);
         self.work_until(Some(Step::Try));
         self.answer(check);
@@ -84,6 +88,17 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     cluster.work_until(Some(Step::Try));
     let expects = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, tried), _) if tried.expects_sip);
     assert!(cluster.actions(THREE).iter().any(expects));
+}
+
+#[test]
+fn a_copy_must_answer_strangers_only_if_its_server_did() {
+    let mut cluster = Cluster::checking(5);
+    cluster.back_up_after(Output::Reached, Ok(Output::Reached));
+    cluster.back_up_after(Output::Reached, Ok(Output::Tried(true)));
+    assert!(cluster.why_failed().contains("no SIP from outside its subnet, which pbx did"));
+    cluster.back_up_after(Output::Tried(true), Ok(Output::Tried(true)));
+    cluster.back_up_after(Output::Reached, Ok(Output::Tried(false)));
+    assert_eq!(cluster.marks(), [true, false, true, false]);
 }
 
 #[test]

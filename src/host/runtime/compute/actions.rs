@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Password, Progress, Reply, SharedRequest, image_pool,
+    Contents, EngineRequest, EngineResponse, Password, Progress, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
 use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
@@ -69,9 +69,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
         Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
         Action::Probed(vps, ask, snapshot) => {
-            let answers_sip = engines.ask(*vps, ask.clone()).await == Reply::Answered;
+            let reply = engines.ask(*vps, ask.clone()).await;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
-            planned.report(taken.map(|_| EngineResponse::Tried { answers_sip }))
+            planned.report(taken.map(|_| EngineResponse::of_reply(reply)))
         }
         Action::Remote(job) => planned.report_step(engines.run_remote_step(*job).await),
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
@@ -86,11 +86,13 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
         Action::RunCommand(job) => planned.report_step(engines.run_command(*job).await),
         Action::AwaitService(job) => planned.report_step(engines.await_service(*job).await),
+        Action::CheckService(job) => planned.report_step(Ok(engines.check_service(*job).await)),
+        Action::AwaitArrival(job) => planned.report_step(engines.await_arrival(*job).await),
     }?;
     if planned.name.is_batched() {
         return Some(report);
     }
-    let report = with_size(engines, report).await;
+    let report = with_size(engines, within_level(engines, report)).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
     for _ in 0..if matches!(planned.name, ActionKey::Power(_)) { MAX_STATE_REPORT_ATTEMPTS } else { u32::MAX }
@@ -101,6 +103,16 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
     }
     Some(report)
+}
+
+/// An older host could not read that a server was reached.
+fn within_level(engines: &EngineHost, mut report: Report) -> Report {
+    if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
+        && !engines.host.views().compute.knows_phones_way()
+    {
+        *result = Ok(Output::Tried(true));
+    }
+    report
 }
 
 /// Adds the size of what a step has made to its report, if a quota depends on that.

@@ -100,6 +100,8 @@ pub(crate) struct EngineHost {
     progress: Mutex<BTreeMap<JobId, Progress>>,
     /// The open updates whose command this process may still begin.
     pub(super) due_commands: Mutex<BTreeSet<JobId>>,
+    /// The open updates whose server has answered on the phones' way before their command.
+    pub(super) reached_before_update: Mutex<BTreeSet<JobId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
@@ -133,6 +135,7 @@ impl EngineHost {
             incoming_transfers: Semaphore::new(MAX_INCOMING_TRANSFERS),
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
+            reached_before_update: Mutex::default(),
             due_commands: Mutex::default(),
             surveying: tokio::sync::Mutex::default(),
             reporting_bridges: tokio::sync::Mutex::default(),

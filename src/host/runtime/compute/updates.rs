@@ -79,7 +79,7 @@ impl EngineHost {
         let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.ask(update.vps, update.ask.clone()).await == Reply::Answered;
+        let answers = self.note_reply_before_update(job, self.ask(update.vps, update.ask.clone()).await);
         let (before, mut output, mut silent_at) =
             (serving(answers, &self.summary_of(&update)), Vec::new(), None);
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
@@ -136,6 +136,7 @@ impl EngineHost {
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.ask(update.vps, update.ask.clone()).await;
+            let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
                 return verdict.map(|()| Output::Done).map_err(failed);

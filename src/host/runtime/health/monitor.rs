@@ -39,7 +39,7 @@ use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
 use super::uptime::{Sign, Uptime};
 use super::wake::Waking;
-use super::watch::Watch;
+use super::watch::{Phones, Watch};
 use super::{call_facts, mounts};
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -237,7 +237,7 @@ impl ServiceMonitor {
         for (id, reply) in finished.and_then(|asking| asking.now_or_never()?.ok()).unwrap_or_default() {
             let Some(watched) = self.servers.get_mut(&id) else { continue };
             watched.watch.replied(reply);
-            let port = watched.new_port.take().filter(|_| reply == Reply::Answered);
+            let port = watched.new_port.take().filter(|_| reply.is_alive());
             look.reports.extend(port.map(|port| Report::SipAnswered(id, port)));
         }
     }
@@ -261,6 +261,7 @@ impl ServiceMonitor {
             watched.check.clone_from(&check);
         }
         watched.is_awaited = check.is_none() && is_new_at_site(compute, vps, run);
+        watched.watch.note_phones(phones_of(compute, vps, own, &summary));
         let heard_on = watched.hear(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
@@ -272,9 +273,7 @@ impl ServiceMonitor {
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
             true if check.is_some() => ServiceState::Silent,
-            false if is_in_service && watched.watch.has_answered_lately(now.monotonic) => {
-                ServiceState::Answering
-            }
+            false if is_in_service && watched.watch.is_answering(now.monotonic) => ServiceState::Answering,
             _ => ServiceState::Unknown,
         };
         let back = summary.back.clone();
@@ -323,9 +322,7 @@ impl ServiceMonitor {
         let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&vps.id)?);
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
-        let is_off = connection.is_some_and(|own| own != Connection::Connected)
-            || compute.unreachable(vps).is_some()
-            || compute.lost_uplink(vps.place.host, &vps.profile.nics).is_some();
+        let is_off = is_off_network(compute, vps, connection);
         let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
             (ServerCondition::Silent, _) => {
                 Sign::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
@@ -492,6 +489,17 @@ impl ServiceMonitor {
             }));
         }
     }
+}
+
+fn is_off_network(compute: &Compute, vps: &Vps, connection: Option<Connection>) -> bool {
+    connection.is_some_and(|own| own != Connection::Connected)
+        || compute.unreachable(vps).is_some()
+        || compute.lost_uplink(vps.place.host, &vps.profile.nics).is_some()
+}
+
+fn phones_of(compute: &Compute, vps: &Vps, vitals: Option<&ServerVitals>, summary: &Summary) -> Phones {
+    let connection = vitals.and_then(|own| own.gauges.connection);
+    if is_off_network(compute, vps, connection) { Phones::CutOff } else { Phones::of(summary) }
 }
 
 fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<VpsId> {

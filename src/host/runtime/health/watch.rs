@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use api::ports::ServerCondition;
 use engine_protocol::{Reply, ServerVitals};
+use sensors::service::{Summary, TrunkState};
 
 /// How long after its last answer, or the last question, a server is asked again.
 const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
@@ -28,6 +29,32 @@ const REPEATED_ENDINGS: (usize, Duration) = (2, Duration::from_secs(600));
 /// It has recovered once it has run this long, and twice as long as before its last ending.
 const STABLE_RUN: Duration = Duration::from_secs(45);
 
+/// What is known of a server's phones. It decides about a PBX that answers no stranger.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phones {
+    #[default]
+    Unknown,
+    /// Phones or trunks are registered, and the server ignores none of them.
+    Registered,
+    /// It leaves their requests unanswered.
+    Ignored,
+    /// The server is known to be off the network, which is not the fault of its PBX.
+    CutOff,
+}
+
+impl Phones {
+    pub(super) fn of(summary: &Summary) -> Self {
+        let has_trunk = summary.trunks.iter().any(|trunk| trunk.state == TrunkState::Registered);
+        if summary.outcomes.responses.failure().is_some() {
+            Self::Ignored
+        } else if has_trunk || summary.unreachable < summary.known_phones {
+            Self::Registered
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
 /// What a host remembers of a server's present run.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
@@ -39,6 +66,14 @@ pub(super) struct Watch {
     misses: Option<(Duration, Duration)>,
     /// Whether the last question could not be asked.
     is_unreachable: bool,
+    /// Whether it has answered a question from outside in this run.
+    has_answered_strangers: bool,
+    /// Since when it has answered its questions only from nearby.
+    nearby_since: Option<Duration>,
+    lacks_gateway: bool,
+    /// When it last answered a phone or a trunk.
+    served_at: Option<Duration>,
+    phones: Phones,
 }
 
 impl Watch {
@@ -59,8 +94,13 @@ impl Watch {
     /// The server has answered a phone or a trunk this long ago.
     pub(super) fn served(&mut self, ago: Duration, now: Duration) {
         if let Some(at) = now.checked_sub(ago).filter(|_| self.run.is_none_or(|(length, _)| ago <= length)) {
+            self.served_at = Some(at);
             self.answered(at);
         }
+    }
+
+    pub(super) const fn note_phones(&mut self, phones: Phones) {
+        self.phones = phones;
     }
 
     fn answered(&mut self, at: Duration) {
@@ -88,19 +128,49 @@ impl Watch {
     pub(super) fn replied(&mut self, reply: Reply) {
         let Some(asked) = self.asked_at else { return };
         self.is_unreachable = reply == Reply::Unknown;
+        self.lacks_gateway = reply == Reply::WithoutGateway;
+        self.has_answered_strangers |= reply == Reply::Answered;
+        self.nearby_since = reply.is_only_nearby().then(|| self.nearby_since.unwrap_or(asked));
         match reply {
             Reply::Answered => self.answered(asked),
-            Reply::Silent if self.answered_at.is_none_or(|at| at < asked) => {
+            Reply::Nearby | Reply::WithoutGateway if self.may_drop_strangers(asked) => self.answered(asked),
+            Reply::Silent | Reply::Nearby | Reply::WithoutGateway
+                if self.answered_at.is_none_or(|at| at < asked) =>
+            {
                 self.misses = Some((self.misses.map_or(asked, |(first, _)| first), asked));
             }
-            Reply::Silent => {}
+            Reply::Silent | Reply::Nearby | Reply::WithoutGateway => {}
             Reply::Unknown => self.misses = None,
         }
+    }
+
+    /// Whether an answer from nearby is enough. It is not for a server that ignores its phones, nor
+    /// for one that has stopped answering strangers and has no phone to show.
+    fn may_drop_strangers(&self, now: Duration) -> bool {
+        match self.phones {
+            Phones::Registered | Phones::CutOff => true,
+            Phones::Ignored => self.has_served_lately(now),
+            Phones::Unknown => !self.has_answered_strangers || self.nearby_since <= self.served_at,
+        }
+    }
+
+    fn has_served_lately(&self, now: Duration) -> bool {
+        self.served_at.is_some_and(|at| now < at + ANSWER_LASTS)
+    }
+
+    /// Whether there is evidence that phones get answers. An answer from nearby is none, except on a
+    /// network that has no gateway, and so no way from outside.
+    pub(super) fn is_answering(&self, now: Duration) -> bool {
+        let has_no_outside = self.lacks_gateway && !self.has_answered_strangers;
+        let has_witness = self.phones == Phones::Registered || self.has_served_lately(now);
+        self.has_answered_lately(now) && (self.nearby_since.is_none() || has_witness || has_no_outside)
     }
 
     /// Forgets the replies, since they were to another check.
     pub(super) fn check_changed(&mut self) {
         (self.asked_at, self.misses, self.is_unreachable) = (None, None, false);
+        self.has_answered_strangers = false;
+        self.nearby_since = None;
     }
 
     /// Whether the server has answered lately, and has missed no question since.
@@ -132,9 +202,11 @@ impl Watch {
         self.misses.map(|(first, _)| first)
     }
 
-    /// Whether a silent server has had its time to come back by itself.
+    /// Whether a silent server has had its time to come back by itself. A PBX that answers from
+    /// nearby does not hang.
     pub(super) fn is_restart_due(&self) -> bool {
-        self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
+        self.nearby_since.is_none()
+            && self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
     }
 
     /// `boot_limit` is how long the server may take to its first answer; `None`: it needs none.
@@ -229,6 +301,64 @@ mod tests {
         let running = [(0, ServerCondition::Running)];
         assert_eq!(conditions(200, |at| !(50..60).contains(&at), false), running);
         assert_eq!(conditions(200, |_| false, true), running);
+    }
+
+    /// A server that answers strangers until the given second, and then only from nearby. Returns its
+    /// watch and condition after ten minutes.
+    fn behind_firewall(open_until: u64, phones: Phones, serves_at: Option<u64>) -> (Watch, ServerCondition) {
+        let mut watch = Watch::default();
+        for at in (0..=600).step_by(2) {
+            watch.follow_run(Some(seconds(at)), seconds(at));
+            watch.note_phones(phones);
+            if serves_at == Some(at) {
+                watch.served(Duration::ZERO, seconds(at));
+            }
+            if watch.ask_if_due(true, seconds(at)) {
+                watch.replied(if at < open_until { Reply::Answered } else { Reply::Nearby });
+            }
+        }
+        let condition = watch.condition(Some(&vitals(600)), Some(BOOT_LIMIT));
+        (watch, condition)
+    }
+
+    #[test]
+    fn a_server_that_drops_strangers_is_judged_by_its_phones_and_never_restarted() {
+        use ServerCondition::{Running, Silent};
+        let cases = [
+            // As after an upgrade, or with a firewall from the start.
+            (0, Phones::Unknown, None, Running, false),
+            (0, Phones::Registered, None, Running, true),
+            (0, Phones::Ignored, Some(100), Silent, false),
+            (0, Phones::Ignored, Some(580), Running, true),
+            // Its firewall has closed meanwhile.
+            (100, Phones::Unknown, None, Silent, false),
+            (100, Phones::Unknown, Some(50), Silent, false),
+            (100, Phones::Unknown, Some(200), Running, false),
+            (100, Phones::Registered, None, Running, true),
+            (100, Phones::CutOff, None, Running, false),
+            (999, Phones::Unknown, None, Running, true),
+        ];
+        for (open_until, phones, serves_at, expected, is_answering) in cases {
+            let (watch, condition) = behind_firewall(open_until, phones, serves_at);
+            let found = (condition, watch.is_answering(seconds(600)), watch.is_restart_due());
+            assert_eq!(found, (expected, is_answering, false), "{open_until} {phones:?} {serves_at:?}");
+        }
+    }
+
+    #[test]
+    fn an_answer_from_nearby_is_evidence_only_on_a_network_without_a_gateway() {
+        let is_answering = |replies: &[Reply]| {
+            let mut watch = Watch::default();
+            for (reply, at) in replies.iter().zip((0..).step_by(4)) {
+                watch.follow_run(Some(seconds(at)), seconds(at));
+                assert!(watch.ask_if_due(true, seconds(at)));
+                watch.replied(*reply);
+            }
+            watch.is_answering(seconds(10))
+        };
+        assert!(is_answering(&[Reply::WithoutGateway]));
+        assert!(!is_answering(&[Reply::Nearby]));
+        assert!(!is_answering(&[Reply::Answered, Reply::WithoutGateway]));
     }
 
     #[test]

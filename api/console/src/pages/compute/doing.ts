@@ -32,7 +32,7 @@ const STEPS: Partial<Record<keyof typeof words.tasks.doing, Step[]>> = {
   returning: ['stop_at_target', 'recover_volume'],
   waiting: ['await_idle', 'await_idle_again', 'await_rollback'],
   updating: ['run_command'],
-  checking: ['await_service'],
+  checking: ['check_service', 'await_service'],
 };
 
 /** `Copying the data · 40 MiB of 100 MiB · 20 Mbps · about 26 s left` */

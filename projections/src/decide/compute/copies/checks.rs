@@ -45,15 +45,25 @@ impl Compute {
 impl Rules<'_> {
     /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
     pub(in crate::decide::compute) fn missing_sip_answer(&self, job: &Job) -> Option<Problem> {
-        let is_silent = job.output_of(Step::Try) == Some(&Output::Tried(false));
-        let point =
-            self.compute.point_booted_by(job).filter(|point| is_silent && self.compute.expects_sip(point))?;
+        let point = self.compute.point_booted_by(job)?;
+        let name = self.compute.subject_of(point).name;
+        let was_reached = self.compute.facts(point).is_some_and(|facts| facts.was_reached);
+        let found = job.output_of(Step::Try)?;
+        if was_reached && *found == Output::Tried(true) {
+            let detail = format!(
+                "the copy started, but answered no SIP from outside its subnet, which {name} did when it was \
+                 copied; look at the firewall and the routes that it sets up at its start"
+            );
+            return Some(Problem::new(ProblemCode::EngineFailed, detail));
+        }
+        if *found != Output::Tried(false) || !self.compute.expects_sip(point) {
+            return None;
+        }
         let when = if self.compute.answered_sip(point) {
             "when it was copied"
         } else {
             "at an earlier copy that is still kept"
         };
-        let name = self.compute.subject_of(point).name;
         let detail = match self.compute.check_of_copy(point.vps, &point.profile) {
             ServiceCheck::Sip(port) => {
                 format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")

@@ -93,7 +93,9 @@ impl Compute {
         let point = &self.with_reachability(point);
         self.usage.note_server(&point.profile.partition, point.vps, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
-        let (order, answered_sip) = (self.revision(), asked == Some(&Output::Tried(true)));
+        let order = self.revision();
+        let answered_sip = asked.is_some_and(Output::has_answered);
+        let was_reached = asked == Some(&Output::Reached);
         let is_unseen = point.keeper == SnapshotPurpose::Diverged
             || self.job_that_created(point.id).is_some_and(Job::is_failback);
         let is_outdated =
@@ -113,6 +115,7 @@ impl Compute {
         let facts = PointFacts {
             order,
             answered_sip,
+            was_reached,
             is_unseen,
             is_outdated,
             is_found,

@@ -89,7 +89,11 @@ impl Rules<'_> {
             |event: &Event| if let Event::Compute(event) = event { Some((**event).clone()) } else { None };
         let steps = events.iter().filter_map(compute).find_map(|event| {
             let ComputeEvent::JobStarted(started) = event else { return None };
-            Some(self.compute.current_steps(&started.work, &started.at))
+            Some(self.compute.current_steps(
+                &started.work,
+                &started.at,
+                started.subject.map(|subject| subject.id),
+            ))
         });
         let Some(mut steps) = steps else { return events };
         if let Some(stop) = steps.iter().position(|step| *step == Step::Stop) {

@@ -70,7 +70,7 @@ impl Compute {
         let last_move = self.last_move_of(vps.id);
         self.move_warnings(vps).is_empty()
             && !self.loses_point_if_live(vps, to)
-            && self.networks_of(&vps.profile).all(|network| self.routing_of(network).on_move.is_none())
+            && !self.is_moved_by_hook(vps)
             && !last_move
                 .is_some_and(|job| job.is_live() && matches!(job.end, Some((_, JobOutcome::Failed(_)))))
     }
@@ -121,7 +121,12 @@ impl Rules<'_> {
         if job.deadline.is_some() {
             let with_wait =
                 |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
-            let steps = self.compute.current_steps(&job.work, &job.at).iter().flat_map(with_wait).collect();
+            let steps = self
+                .compute
+                .current_steps(&job.work, &job.at, job.vps())
+                .iter()
+                .flat_map(with_wait)
+                .collect();
             return vec![JobPlanned { job: job.id, steps, cause: None }.into()];
         }
         let (name, host) =

@@ -1,10 +1,10 @@
 //! The decisions between the steps of moving a virtual server to another host.
 //!
 //! ```text
-//! check ─ snapshot, send ─ snapshot, send ─ check ─ stop ─ snapshot, send ─ volume ─ start
-//! └────────── the server runs at its source ──────┘                               │    │ fails
-//!                                                          the target owns it ────┘    v
-//!                                    the source owns it again <──────────── stop at the target
+//! check ─ copy twice ─ check ─ ask ─ stop ─ copy ─ volume ─ start ─ wait until it is reached
+//! └─ the server runs at its source ─┘                 │       │ fails   │ is not
+//!                                   the target owns it┘       v         v
+//!                    the source owns it again <──────────── stop at the target
 //! ```
 
 use log_format::event::{
@@ -33,6 +33,21 @@ impl Job {
 }
 
 impl Compute {
+    /// Whether all hosts know if a server has answered on the phones' way, or only from nearby.
+    pub fn knows_phones_way(&self) -> bool {
+        self.has(Feature::PhonesWay)
+    }
+
+    /// Whether a move finds out that phones reach this server, before and after.
+    pub(super) fn is_asked_around_move(&self, vps: &Vps) -> bool {
+        self.knows_phones_way() && vps.is_on && self.required_check(vps).is_some()
+    }
+
+    /// Whether a provider has to bring one of a server's addresses to its new host.
+    pub fn is_moved_by_hook(&self, vps: &Vps) -> bool {
+        self.networks_of(&vps.profile).any(|network| self.routing_of(network).on_move.is_some())
+    }
+
     /// Whether a move goes from one host's own pool to another's.
     fn is_between_local_pools(&self, job: &Job) -> bool {
         !job.stays_on_host() && !job.work.target().into_iter().chain([&job.at]).any(|own| self.is_shared(own))
@@ -75,7 +90,7 @@ impl Rules<'_> {
         }
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
-            (!matches!(done, Step::StopAtTarget | Step::Detach) && job.has_switched())
+            (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start) && job.has_switched())
                 .then(|| vps_moved_event(vps, to)),
         )
     }
@@ -93,6 +108,13 @@ impl Rules<'_> {
                 );
                 Some(Problem::new(ProblemCode::EngineFailed, detail))
             }
+            // It was of no use there. What it has written is kept as a snapshot.
+            (Step::StopAtTarget, _, Some(cause))
+                if job.output_of(Step::Start).is_some() && self.silent_since(job.at.host).is_none() =>
+            {
+                let detail = format!("{name} is not reached on {to}, so it goes on at {source}: {cause}");
+                Some(Problem::new(cause.code, detail))
+            }
             // A server that has run on the target may have written data there, so it stays there.
             (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(job.at.host).is_none() => {
                 let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
@@ -103,10 +125,12 @@ impl Rules<'_> {
     }
 
     /// Handles a step that failed for good after the target became the server's owner. The move
-    /// rolls back only if the engine itself refused the start: after any other failure the server
-    /// may be running there, and starting it at the source would run it twice.
+    /// rolls back only if the engine itself refused the start, or the server is not reached. After
+    /// any other failure the target may be unable to stop it, and it would run twice.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        if job.step() != Some(Step::Start) || job.is_live() || is_transient(problem.code) {
+        let may_turn_back = job.step() == Some(Step::Start)
+            || (job.step() == Some(Step::AwaitService) && self.silent_since(job.at.host).is_none());
+        if !may_turn_back || job.is_live() || is_transient(problem.code) {
             return self.end(job, JobOutcome::Completed);
         }
         let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();

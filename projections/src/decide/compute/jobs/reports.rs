@@ -166,7 +166,7 @@ impl Rules<'_> {
                     false if step == Step::CheckHardware && !is_transient(problem.code) => {
                         self.after_misfit(job, &problem)
                     }
-                    false if matches!(step, Step::RunCommand | Step::AwaitService) => {
+                    false if matches!(step, Step::RunCommand | Step::AwaitService) && !job.has_switched() => {
                         self.give_update_up(job, problem)
                     }
                     false if job.has_switched() => self.after_failed_start(job, problem),

@@ -5,6 +5,7 @@
 //! step.
 
 use log_format::event::{Event, JobKind, JobPlanned, JobStarted, PoolRef, SnapshotPurpose, Step};
+use log_format::ids::VpsId;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -12,7 +13,7 @@ use crate::decide::compute::state::job::default_steps;
 
 impl Compute {
     /// The steps of a job that starts now. A step occurs once in a job.
-    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef) -> Vec<Step> {
+    pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef, vps: Option<VpsId>) -> Vec<Step> {
         use JobKind::{Clone, Create, Drill, Import, Move, Restore, Takeover};
         let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
         if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
@@ -27,6 +28,14 @@ impl Compute {
         ) && self.is_shared(to)
         {
             steps.insert(usize::from(steps.contains(&Step::CheckTarget)), Step::Attach);
+        }
+        if matches!(work, Move { .. })
+            && at.host != to.host
+            && vps.and_then(|id| self.vps(id)).is_some_and(|vps| self.is_asked_around_move(vps))
+            && let Some(stop) = steps.iter().position(|step| *step == Step::Stop)
+        {
+            steps.insert(stop, Step::CheckService);
+            steps.push(Step::AwaitService);
         }
         steps
     }
@@ -85,7 +94,7 @@ impl Rules<'_> {
         } else if is_download {
             vec![Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume]
         } else {
-            self.compute.current_steps(work, at)
+            self.compute.current_steps(work, at, subject.as_ref().map(|subject| subject.id))
         };
         (steps != default_steps(work, at)).then(|| JobPlanned { job: *job, steps, cause: None }.into())
     }

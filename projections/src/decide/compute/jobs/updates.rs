@@ -96,6 +96,7 @@ impl Compute {
 
     pub(super) fn awaits_stopped_server(&self, job: &Job) -> bool {
         job.step() == Some(Step::AwaitService)
+            && !job.has_switched()
             && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !vps.is_on)
     }
 

@@ -45,6 +45,9 @@ pub struct PointFacts {
     /// When a source has sent a point that does not build on this one, its newest until then.
     #[serde(default)]
     pub bypassed_at: Option<Timestamp>,
+    /// Whether the server answered on the phones' way when the snapshot was taken.
+    #[serde(default)]
+    pub was_reached: bool,
 }
 
 /// The server from which a server was restored, and whether it ever had schedules and copies.

@@ -132,7 +132,8 @@ impl Job {
                     | Migrate
                     | CheckArrival
                     | Step::Fence
-                    | Step::Attach,
+                    | Step::Attach
+                    | Step::AwaitService,
                 ),
             ) => to.host,
             _ => self.at.host,

@@ -1,0 +1,130 @@
+//! Finds out whether phones would reach a server, before and after a move or an update.
+
+mod arrival;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use engine_protocol::{Ask, EngineRequest, EngineResponse, Reply};
+use log_format::event::{Output, Problem, ProblemCode, Step};
+use log_format::ids::{JobId, VpsId};
+use log_format::time::Timestamp;
+use projections::plan::checks::{gateway_question, question_of};
+use tokio::time::sleep;
+
+use self::arrival::{Arrival, Reach};
+use super::host::EngineHost;
+use crate::runtime::locks::lock;
+
+/// The pause between two questions. The phones are woken only after the last.
+const ASK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// What the log says of the server of a move.
+struct Moved {
+    vps: VpsId,
+    addresses: Vec<IpAddr>,
+    check: Ask,
+    gateway: Option<Ask>,
+    arrival: Arrival,
+}
+
+impl EngineHost {
+    /// `None` if the server is gone, or switched off.
+    fn moved_by(&self, job: JobId) -> Option<Moved> {
+        let compute = &self.host.views().compute;
+        let job = compute.job(job)?;
+        let vps = compute.vps(job.vps()?).filter(|vps| vps.is_on)?;
+        let answered_strangers = job.output_of(Step::CheckService) == Some(&Output::Reached);
+        Some(Moved {
+            vps: vps.id,
+            addresses: vps.profile.addresses().map(|own| own.address).collect(),
+            check: question_of(compute, vps, compute.required_check(vps)?)?,
+            gateway: gateway_question(compute, vps),
+            arrival: Arrival::new(answered_strangers, vps.boot_limit(), compute.is_moved_by_hook(vps)),
+        })
+    }
+
+    /// The step before a move stops its server.
+    pub(super) async fn check_service(&self, job: JobId) -> Output {
+        let Some(moved) = self.moved_by(job) else { return Output::Tried(false) };
+        match self.reach_of(&moved).await {
+            Reach::Outside => Output::Reached,
+            Reach::Nearby => Output::Tried(true),
+            Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => Output::Tried(false),
+        }
+    }
+
+    /// The last step of a move. If it fails, the move turns back.
+    pub(super) async fn await_arrival(&self, job: JobId) -> Result<Output, Problem> {
+        let began = self.host.clocks.now();
+        let Some(mut moved) = self.moved_by(job) else { return Ok(Output::Done) };
+        while self.moved_by(job).is_some() {
+            let reach = self.reach_of(&moved).await;
+            let has_served = self.has_served_since(&moved.addresses, began.wall);
+            let waited = self.host.clocks.now().monotonic.saturating_sub(began.monotonic);
+            if let Some(verdict) = moved.arrival.see(reach, has_served, waited) {
+                return verdict
+                    .map(|()| Output::Done)
+                    .map_err(|why| Problem::new(ProblemCode::EngineFailed, why));
+            }
+            sleep(ASK_INTERVAL).await;
+        }
+        Ok(Output::Done)
+    }
+
+    async fn reach_of(&self, moved: &Moved) -> Reach {
+        let reply = self.ask(moved.vps, Some(moved.check.clone())).await;
+        // An answer to SIP from outside has needed the gateway already.
+        let is_proven = reply == Reply::Answered && matches!(moved.check, Ask::Sip { .. });
+        if !is_proven && self.ask(moved.vps, moved.gateway.clone()).await == Reply::Silent {
+            return Reach::NoGateway;
+        }
+        match reply {
+            Reply::Answered => Reach::Outside,
+            Reply::Nearby => Reach::Nearby,
+            Reply::WithoutGateway => Reach::NoGateway,
+            Reply::Silent => Reach::Silent,
+            Reply::Unknown if self.has_ended(moved.vps).await => Reach::Ended,
+            Reply::Unknown => Reach::Unknown,
+        }
+    }
+
+    async fn has_ended(&self, vps: VpsId) -> bool {
+        let Ok(EngineResponse::Vitals(vitals)) = self.query(EngineRequest::Vitals).await else {
+            return false;
+        };
+        !vitals.servers.iter().any(|own| own.vps == vps && own.run_millis.is_some())
+    }
+
+    /// Whether the sensors have seen a server answer a request since then.
+    fn has_served_since(&self, addresses: &[IpAddr], since: Timestamp) -> bool {
+        let now = self.host.clocks.now().wall;
+        let served = self.sensors.get().and_then(|sensors| sensors.summary(addresses, now).served);
+        served.is_some_and(|(at, _)| since < at)
+    }
+
+    /// Remembers how a server has answered before its update. Returns whether it has at all.
+    pub(super) fn note_reply_before_update(&self, job: JobId, reply: Reply) -> bool {
+        let views = self.host.views();
+        let mut reached = lock(&self.reached_before_update);
+        reached.retain(|id| views.compute.job(*id).is_some_and(|job| job.end.is_none()));
+        reached.extend((reply == Reply::Answered).then_some(job));
+        reply.is_alive()
+    }
+
+    /// A reply after an update, for its verdict. One from nearby is enough for a server that dropped
+    /// strangers before, or that has answered a phone since the command's end.
+    pub(super) fn judge_reply_after_update(&self, job: JobId, addresses: &[IpAddr], reply: Reply) -> Reply {
+        if !reply.is_only_nearby() {
+            return reply;
+        }
+        let ended_at = {
+            let views = self.host.views();
+            views.compute.job(job).and_then(|job| job.result_of(Step::RunCommand)).map(|done| done.at)
+        };
+        let was_reached = lock(&self.reached_before_update).contains(&job);
+        let has_served = ended_at.is_some_and(|at| self.has_served_since(addresses, at));
+        // `Silent` would say that the PBX was away, and that its trunks must register again.
+        if was_reached && !has_served { Reply::Unknown } else { Reply::Answered }
+    }
+}

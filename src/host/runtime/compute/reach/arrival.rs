@@ -1,0 +1,116 @@
+//! Judges whether a server is reached after its move as it was before. It reads no clock.
+
+use std::time::Duration;
+
+/// How long a server that is not booting may stay out of reach. It gets a lost route back sooner.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// What one round of questions has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// It passes its check on the phones' way.
+    Outside,
+    /// It has its gateway, and answers SIP, but no stranger.
+    Nearby,
+    /// It fails its check, as it does while it boots.
+    Silent,
+    NoGateway,
+    Ended,
+    /// The host cannot ask it.
+    Unknown,
+}
+
+pub(super) struct Arrival {
+    answered_strangers: bool,
+    boot_limit: Duration,
+    patience: Duration,
+    /// The present finding, and how long the wait had lasted when it began.
+    finding: Option<(Reach, Duration)>,
+}
+
+impl Arrival {
+    /// A provider's hook may take minutes until the gateway knows the address.
+    pub(super) fn new(answered_strangers: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
+        let patience = if is_moved_by_hook { boot_limit } else { PATIENCE };
+        Self { answered_strangers, boot_limit, patience, finding: None }
+    }
+
+    /// Returns the verdict once there is one. `has_served`: it has answered a phone on this host.
+    pub(super) fn see(
+        &mut self,
+        reach: Reach,
+        has_served: bool,
+        waited: Duration,
+    ) -> Option<Result<(), String>> {
+        let since = self.finding.filter(|(last, _)| *last == reach).map_or(waited, |(_, since)| since);
+        self.finding = Some((reach, since));
+        let has_lasted = since + self.patience <= waited || self.boot_limit + self.patience <= waited;
+        let (lack, is_over) = match reach {
+            Reach::Outside => return Some(Ok(())),
+            Reach::Nearby if has_served || !self.answered_strangers => return Some(Ok(())),
+            // No guess turns a move back.
+            Reach::Unknown => return has_lasted.then_some(Ok(())),
+            Reach::Nearby => ("it answers no SIP from outside its subnet", has_lasted),
+            Reach::NoGateway => ("its gateway does not answer it", has_lasted),
+            Reach::Ended => ("it no longer runs", has_lasted),
+            Reach::Silent => ("it fails its check", self.boot_limit <= waited),
+        };
+        is_over.then(|| Err(format!("{} s after its start, {lack}", waited.as_secs())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Reach::{Ended, Nearby, NoGateway, Outside, Silent, Unknown};
+    use super::*;
+
+    const BOOT_LIMIT: Duration = Duration::from_secs(120);
+
+    #[test]
+    fn a_server_must_be_reached_as_before_once_it_has_booted() {
+        let after_boot = |reach| {
+            verdict(Arrival::new(true, BOOT_LIMIT, false), |second| {
+                (if second < 50 { Silent } else { reach }, false)
+            })
+        };
+        assert_eq!(after_boot(Outside), Ok(50));
+        assert_eq!(after_boot(Unknown), Ok(70));
+        assert_eq!(
+            after_boot(Nearby),
+            fails("70 s after its start, it answers no SIP from outside its subnet")
+        );
+        assert_eq!(after_boot(NoGateway), fails("70 s after its start, its gateway does not answer it"));
+        assert_eq!(after_boot(Ended), fails("70 s after its start, it no longer runs"));
+        assert_eq!(after_boot(Silent), fails("120 s after its start, it fails its check"));
+    }
+
+    #[test]
+    fn a_server_may_drop_strangers_if_it_did_before_or_answers_its_phones() {
+        assert_eq!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)), Ok(0));
+        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, 9 <= second)), Ok(9));
+        assert!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (NoGateway, true)).is_err());
+    }
+
+    #[test]
+    fn a_hook_gets_its_time_and_changing_findings_end_the_wait_too() {
+        let late = |second| (if second < 90 { NoGateway } else { Outside }, false);
+        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, true), late), Ok(90));
+        assert!(verdict(Arrival::new(true, BOOT_LIMIT, false), late).is_err());
+        let changing = |second| (if second % 2 == 0 { NoGateway } else { Nearby }, false);
+        let ended = verdict(Arrival::new(true, BOOT_LIMIT, false), changing);
+        assert_eq!(ended, fails("140 s after its start, its gateway does not answer it"));
+    }
+
+    /// The second at which the move is done, or why it turns back.
+    fn verdict(mut arrival: Arrival, seen: impl Fn(u64) -> (Reach, bool)) -> Result<u64, String> {
+        let look = |second| {
+            let (reach, has_served) = seen(second);
+            Some(arrival.see(reach, has_served, Duration::from_secs(second))?.map(|()| second))
+        };
+        (0..1_000).find_map(look).unwrap()
+    }
+
+    fn fails(why: &str) -> Result<u64, String> {
+        Err(why.to_owned())
+    }
+}
