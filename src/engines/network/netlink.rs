@@ -191,7 +191,7 @@ pub(crate) fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
     })
 }
 
-/// The neighbours on one interface, each with whether it has lately answered a request of this host.
+/// The neighbours on one interface, each with whether it has lately answered this host.
 pub(super) fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
     query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;

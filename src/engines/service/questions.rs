@@ -36,7 +36,7 @@ use crate::volume::launch::Launch;
 
 /// The time after which the request is answered. A reply that is missing then is unknown.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);
-/// How long a question waits for its server's new link. Without it, a container is asked from nearby.
+/// How long a question waits for a new link. Without it, a container is asked from nearby.
 const LINK_TIMEOUT: Duration = Duration::from_millis(600);
 /// A gateway gets the time of three requests of ARP.
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);

@@ -1,5 +1,5 @@
-//! Takes what the host's own checks send and receive off the counters of a server's port, so that no
-//! customer pays for it.
+//! Takes what the host's own checks send and receive off the counters of a server's port, so that
+//! no customer pays for it.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

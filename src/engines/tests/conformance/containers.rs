@@ -145,16 +145,18 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
     host.ok(make_template(fence(4), "registrar"));
     let late = "#!/bin/sh\nsleep 12\nexec /usr/bin/palisade registrar\n";
     fs::write(host.volume(4).join("rootfs/etc/services.d/registrar"), late).unwrap();
-    for (number, mishap) in [(5, "ip route add blackhole 192.0.0.0/24"), (6, "ip route del default")] {
+    for (number, mishap) in [(5, "ip route add 192.0.0.0/24 via 10.9.0.99"), (6, "ip route del default")] {
         host.ok(make_template(fence(number), "registrar"));
         let script = format!("#!/bin/sh\n{mishap}\nexec /usr/bin/palisade registrar\n");
         fs::write(host.volume(number).join("rootfs/etc/services.d/registrar"), script).unwrap();
     }
-    let patient = EngineRequest::TestBoot(fence(4), RunConfig { expects_sip: true, ..host.definition(4) });
+    let patient = |number| {
+        EngineRequest::TestBoot(fence(number), RunConfig { expects_sip: true, ..host.definition(number) })
+    };
     std::thread::scope(|scope| {
-        let expected = scope.spawn(|| host.ok(patient));
-        let closed = scope.spawn(|| host.ok(trial(5)));
-        let mended = scope.spawn(|| host.ok(trial(6)));
+        let expected = scope.spawn(|| host.ok(patient(4)));
+        let closed = scope.spawn(|| host.ok(patient(5)));
+        let mended = scope.spawn(|| host.ok(patient(6)));
         let silent = scope.spawn(|| host.ok(trial(2)));
         assert_eq!(host.ok(trial(1)), EngineResponse::Reached);
         assert_eq!(host.running(), []);

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use engine_protocol::Reply::{Answered, Silent, Unknown};
+use engine_protocol::Reply::{Answered, Nearby, Silent, Unknown};
 use engine_protocol::{Ask, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
 use log_format::event::{
     AddressFilter, Filtered, InboundPorts, PortRange, PortRule, ProblemCode, Protocol, StoreKind,
@@ -138,6 +138,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
     let definition = in_mode(host, 1, AddressFilter::On);
     let cards = [definition.card.clone().unwrap(), definition.more_addresses[0].clone()];
     in_guest("echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad; ip address add fd09::1/64 dev eth0");
+    in_guest("ip route add default via 10.9.0.254");
     in_guest("(trap '' HUP; /answer & nc -ll -p 5071 -e head -n 1 /response &) <&- >&- 2>&-");
     reconfigure(host, 1, definition);
     let private_networks = ["10.0.0.0/8", "fd00::/8"].map(|net| net.parse().unwrap()).into();
@@ -154,7 +155,9 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
     count_on_bridge(host);
     for card in &cards {
         let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(card, port)));
-        wait_until("it answers over UDP and TCP", || ask(host, &questions) == [Answered, Answered, Silent]);
+        // It has a default route only for IPv4.
+        let reply = if card.gateway.is_ipv4() { Answered } else { Nearby };
+        wait_until("it answers over UDP and TCP", || ask(host, &questions) == [reply, reply, Silent]);
     }
     assert_eq!(ask(host, &[(1, Ask::Command("true".to_owned()))]), [Unknown]);
     assert!(is_bridge_quiet(host));
@@ -162,7 +165,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
 
     filtered_under(host, &Isolation::default(), 1);
     a_machine_s_peers_are_woken(host, &in_mode(host, 1, AddressFilter::On));
-    assert_eq!(ask(host, &[(1, sip(&cards[0], 5_060))]), [Answered]);
+    wait_until("it still answers", || ask(host, &[(1, sip(&cards[0], 5_060))]) == [Answered]);
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");
