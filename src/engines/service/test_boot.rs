@@ -126,8 +126,9 @@ impl Service {
                 let reply = self.ask_isolated(place, guest, ask)?;
                 if reply.is_alive() {
                     best = reply;
-                    alive_at.get_or_insert(start.elapsed());
                 }
+                // A guest that is starved meanwhile has had no chance to answer from outside.
+                alive_at = reply.is_alive().then(|| alive_at.unwrap_or_else(|| start.elapsed()));
             }
             thread::sleep(PROBE_INTERVAL);
         }

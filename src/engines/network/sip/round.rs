@@ -22,7 +22,7 @@ const TCP_AFTER: Duration = Duration::from_millis(1_500);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A server that has not answered from outside in this time is asked from nearby too.
 const NEARBY_AFTER: Duration = Duration::from_millis(200);
-/// How long the answer from outside may take after that from nearby.
+/// How long the answer from outside may take after an answer or a refusal from nearby.
 const OUTSIDE_GRACE: Duration = Duration::from_millis(700);
 /// A request that is not sent this soon after the round's begin is not sent at all.
 const START_TIMEOUT: Duration = Duration::from_millis(600);
@@ -79,7 +79,8 @@ struct Inquiry<'a> {
 enum Nearby<'a> {
     Untried,
     Open(Exchange<'a>),
-    Answered(Instant),
+    /// It has answered or refused at this time.
+    Settled(Instant),
     Closed,
 }
 
@@ -178,16 +179,21 @@ impl<'a> Inquiry<'a> {
             Nearby::Open(exchange) => match exchange.outcome(is_ready) {
                 Some(Answer { reply: Reply::Answered, software }) => {
                     self.note(Answer { reply: Reply::Nearby, software });
-                    self.nearby = Nearby::Answered(Instant::now());
-                    self.ask_outside_again();
+                    self.nearby = Nearby::Settled(Instant::now());
+                    // The PBX may have begun to listen only after the first request.
+                    if self.outside.is_none() {
+                        self.outside = self.open(self.target.outside.as_ref(), "c");
+                    }
+                    self.hurry_outside();
                 }
                 Some(answer) => {
                     self.note(answer);
-                    self.nearby = Nearby::Closed;
+                    self.nearby = Nearby::Settled(Instant::now());
+                    self.hurry_outside();
                 }
                 None => {}
             },
-            Nearby::Answered(at) => {
+            Nearby::Settled(at) => {
                 if OUTSIDE_GRACE <= at.elapsed() || ANSWER_TIMEOUT <= self.began.elapsed() {
                     self.outside = None;
                 }
@@ -196,9 +202,8 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// The PBX may have begun to listen only after the first request, or listen on TCP alone.
-    fn ask_outside_again(&mut self) {
-        self.outside = self.outside.take().or_else(|| self.open(self.target.outside.as_ref(), "c"));
+    /// Tries both transports now, since little time is left.
+    fn hurry_outside(&mut self) {
         if let Some(exchange) = &mut self.outside {
             exchange.send_again();
             let _is_tried_again_later = exchange.try_tcp();
