@@ -3,6 +3,7 @@
 # The rows asterisk and kamailio search for holes in the protection and for honest offices that it cuts off, with the seed in SEED.
 # The row templates boots each template from Debian's packages, and tries it with phones and ssh.
 # The row updates gives ten telephone systems with calls a good update and a bad one.
+# The row test-calls calls the echo of both templates: around updates, in a restore test and after a failover.
 # In the row neighbour-machine, a virtual machine does its worst beside the reference guest.
 # The rows cloud-… boot a Debian with cloud-init, by BIOS and by UEFI, with that version of QEMU.
 # They also move a telephone system in it live, and take it over. The rows live-… strike at each step of a live move,
@@ -13,7 +14,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-rows=(asterisk kamailio templates updates neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
+rows=(asterisk kamailio templates updates test-calls neighbour-machine btrfs-6.2 btrfs-6.14 zfs-fuse openzfs qemu-10 cloud-7.2 cloud-10 identity live-7.2 live-10)
 tools=$PWD/target/tools
 # The exit code of a row that cannot run here; its last line says why.
 not_run=77
@@ -64,6 +65,9 @@ row() {
         ;;
     updates)
         "$PALISADE_TESTS" --ignored --nocapture telephone::updates::
+        ;;
+    test-calls)
+        "$PALISADE_TESTS" --ignored --nocapture --test-threads=1 telephone::test_calls::
         ;;
     neighbour-machine)
         telephone btrfs env PALISADE_NEIGHBOUR=machine PALISADE_PATIENCE=3

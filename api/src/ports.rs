@@ -43,7 +43,8 @@ pub use self::cluster::{
 pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{
-    CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, UPDATE_COMMAND, UPDATE_OUTPUT,
+    CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, TEST_ACCOUNT_PASSWORD, UPDATE_COMMAND,
+    UPDATE_OUTPUT,
 };
 pub use self::figures::{Figures, HistoryStep, LatestFigures};
 pub use self::health::{

@@ -14,7 +14,7 @@ use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::customers;
 
 /// The kinds of events that a customer sees of his own. A new kind is hidden until it is here.
-const FOR_CUSTOMERS: [Kind; 26] = [
+const FOR_CUSTOMERS: [Kind; 28] = [
     Kind::VpsAdded,
     Kind::VpsChanged,
     Kind::VpsPowerSet,
@@ -28,6 +28,8 @@ const FOR_CUSTOMERS: [Kind; 26] = [
     Kind::JobEnded,
     Kind::OutageEnded,
     Kind::PhonesCounted,
+    Kind::TestCallSet,
+    Kind::TestCallMade,
     Kind::SnapshotRemoved,
     Kind::ForwardSet,
     Kind::CertificateChanged,
@@ -317,6 +319,8 @@ impl Viewer<'_> {
             E::HookLimitFound(_) => false,
             E::EncryptionSet(_) | E::EncryptionObserved(_) => false,
             E::CallHabitsLearned(event) => subject(&event.subject),
+            E::TestCallSet(event) => subject(&event.subject),
+            E::TestCallMade(event) => subject(&event.subject),
             E::PartitionTollsSet(set) => partition(&set.partition),
             E::BridgeObserved(event) => network(&event.network),
             E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(partition),

@@ -24,6 +24,7 @@ mod sentences;
 pub mod session;
 mod setup;
 mod shared;
+mod test_call;
 mod tolls;
 mod vitals;
 mod wake;
@@ -33,7 +34,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, ServiceCheck, Stop,
-    StoreKind, VpsOption,
+    StoreKind, TestCall, VpsOption,
 };
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -62,6 +63,7 @@ pub use self::routing::{
 pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
+pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::vitals::{
     Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
@@ -195,6 +197,9 @@ pub struct RunConfig {
     /// What [`EngineRequest::TestBoot`] asks; `None`: SIP on its usual port.
     #[serde(default, skip_serializing_if = "is_default")]
     pub test_check: Option<ServiceCheck>,
+    /// The call that [`EngineRequest::TestBoot`] makes once the server has passed its check.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub test_call: Option<Box<TestCallOrder>>,
     /// The address and the ports at which the outside reaches the server, if it has forwards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outside: Option<Box<Outside>>,
@@ -265,6 +270,9 @@ pub enum EngineRequest {
     Wake(VpsId, RunConfig, Vec<DeadConnection>),
     /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a hook.
     Tolls(VpsId, RunConfig, Box<TollOrders>),
+    /// Registers at a running server's address, and calls its echo. Answered by
+    /// [`EngineResponse::Called`] within half a minute.
+    TestCall(VpsId, NicConfig, TestCallOrder),
     /// Hides that a server stops or boots from its peers on TCP, or ends that.
     HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
@@ -568,6 +576,9 @@ pub enum EngineResponse {
     /// The server has stayed up in [`EngineRequest::TestBoot`], and passed its check on the phones'
     /// way.
     Reached,
+    /// What a test call has found, without its MOS. It stands for `Reached` in a test boot that has
+    /// made one.
+    Called(TestCall),
     /// The server is stopped; `None` if it was not running before the request.
     Stopped(Option<Stop>),
     /// The leases are in force.

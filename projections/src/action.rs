@@ -165,6 +165,8 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::ImageDefined => ("image.define", IMAGE),
         Kind::ImageRemoved => ("image.remove", IMAGE),
         Kind::VpsEntered => ("vps.enter", VPS),
+        Kind::TestCallSet => ("vps.set-test-call", VPS),
+        Kind::TestCallMade => ("vps.test-call", VPS),
         Kind::VpsAdded => ("vps.add", VPS),
         Kind::VpsChanged => ("vps.change", VPS),
         Kind::VpsPowerSet => ("vps.start", VPS),

@@ -107,6 +107,7 @@ kinds! {
     ProcessesNearLimit = "processes-near-limit", Warning, Some(30), "Server Near Its Limit of Processes";
     OutOfMemory = "out-of-memory", Warning, Some(0), "Program Killed for Lack of Memory";
     UpdateFailed = "update-failed", Warning, Some(0), "Update Failed";
+    TestCallFailed = "test-call-failed", Warning, Some(30), "Test Call Failed";
     SiteFull = "site-full", Warning, Some(0), "Quota of a Source Used Up";
     SiteNearlyFull = "site-nearly-full", Warning, Some(30), "Quota of a Source Nearly Used Up";
     DrainStuck = "drain-stuck", Warning, Some(30), "Drain Stuck";
@@ -194,7 +195,7 @@ impl AlertKind {
     /// Whether a person can end it, since it rests on what is remembered.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
-            || matches!(self, Self::TollFraud | Self::CephOrphans)
+            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::TestCallFailed)
             || matches!(
                 self,
                 Self::ForwardsLost | Self::CertificateNameLost | Self::OutOfMemory | Self::UpdateFailed

@@ -27,6 +27,7 @@ mod remotes;
 mod returns;
 mod routes;
 mod servers;
+mod test_calls;
 mod tracker;
 mod updates;
 

@@ -276,6 +276,8 @@ impl<'a> Subjects<'a> {
             E::EncryptionObserved(event) => self.host(event.host),
             E::EncryptionSet(_) => self,
             E::CallHabitsLearned(event) => self.server(&event.subject),
+            E::TestCallSet(event) => self.server(&event.subject),
+            E::TestCallMade(event) => self.server(&event.subject).and(event.job.map(EventSubject::Task)),
             E::PartitionTollsSet(event) => self.customers([&event.partition]),
             E::CertificateInstalled(event) => self.server(&event.subject),
             E::CertificateNoted(event) => self.server(&event.subject),

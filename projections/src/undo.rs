@@ -35,6 +35,8 @@ impl Undo {
             | Kind::CallRecordsSet
             | Kind::PartitionTollsSet
             | Kind::CallHabitsLearned
+            | Kind::TestCallSet
+            | Kind::TestCallMade
             | Kind::SipAnswered
             | Kind::CertificateNamesGiven
             | Kind::PartitionListed

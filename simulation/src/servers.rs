@@ -18,6 +18,7 @@ mod plain;
 mod scenarios;
 pub mod sequences;
 mod shell;
+mod test_calls;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};

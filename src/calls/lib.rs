@@ -23,6 +23,7 @@ mod search;
 mod sentences;
 mod store;
 mod stream;
+mod test_call;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -35,6 +36,7 @@ pub use copies::{Held, Lack, Part};
 pub use ledger::{Harvest, Ledger, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
+pub use test_call::rate_test_call;
 pub use tolls::{TollNews, TollTerms, Tolls};
 pub use trend::{Streak, Trend};
 

@@ -44,6 +44,7 @@ mod snapshots;
 pub mod storage;
 mod switch;
 pub mod tasks;
+mod test_call;
 mod updates;
 pub mod usage;
 pub mod vps;

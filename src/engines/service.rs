@@ -53,6 +53,7 @@ mod shutdown;
 mod sip_reports;
 mod snapshot_folder;
 mod test_boot;
+mod test_call;
 mod tolls;
 mod undoing;
 mod usage;
@@ -147,6 +148,7 @@ pub(crate) struct Service {
     readings: gauges::Readings,
     audio: audio::Audio,
     troubles: undoing::Troubles,
+    test_calls: test_call::RunningCalls,
     checks: RunningChecks,
     private_links: PrivateLinks,
     check_traffic: questions::CheckTraffic,
@@ -225,6 +227,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         readings: gauges::Readings::default(),
         audio: audio::Audio::default(),
         troubles: undoing::Troubles::default(),
+        test_calls: test_call::RunningCalls::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),
         check_traffic: questions::CheckTraffic::default(),

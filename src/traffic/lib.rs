@@ -1,4 +1,5 @@
 //! The traffic of the demo: a registrar, phones, attackers, and the namespaces in which they meet.
+//! The engine service makes its [`test_call`] with the same parts.
 //!
 //! These are real programs over real sockets, small enough to read; the integration tests run the
 //! same ones. They know nothing of Palisade's node, log or firewall: their effects must be seen on
@@ -21,7 +22,9 @@ pub mod phones;
 pub mod probe;
 pub mod registrar;
 pub mod relay;
+mod rtp;
 mod sdp;
 pub mod stop;
 pub mod tap;
+pub mod test_call;
 mod wire;

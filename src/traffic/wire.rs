@@ -14,6 +14,12 @@ pub(super) fn text(value: Option<&[u8]>) -> String {
     String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
 }
 
+/// The values of all headers with this name.
+pub(super) fn values(message: &Message<'_>, name: &str) -> Vec<String> {
+    let named = message.headers().filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()));
+    named.map(|header| text(Some(header.value))).collect()
+}
+
 /// How long the sender of a REGISTER wants to be bound: the contact's parameter, else the header.
 pub(super) fn validity(message: &Message<'_>) -> Duration {
     let parameter = message

@@ -30,7 +30,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("numbering", "log-format"),
     ("calls", "api-types engine-protocol log-format numbering sensors"),
     ("actuators", "log-format sensors projections"),
-    ("engines", "log-format engine-protocol btrfs-calls numbering"),
+    ("engines", "log-format engine-protocol btrfs-calls numbering traffic"),
     ("node", "log-format consensus projections"),
     ("config", "actuators api-types consensus engines log-format node projections"),
     ("cli", "actuators api-types config consensus engine-protocol engines log-format node projections"),

@@ -20,6 +20,7 @@ mod service;
 mod site;
 mod storage;
 mod task;
+mod test_call;
 #[cfg(test)]
 mod tests;
 mod ties;
@@ -41,6 +42,7 @@ pub(crate) use self::ports::{protocol_of_visit, vps_ports};
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{transfer_rate, vps_created};
+pub(crate) use self::test_call::{test_call, vps_test_calls};
 pub(crate) use self::usage::with_rows;
 
 use std::ops::Deref;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{PortVisits, Progress, Space, Usage};
 use futures_util::future::BoxFuture;
-use log_format::event::{Mac, Problem, Rate};
+use log_format::event::{Mac, Problem, Rate, TestCall};
 use log_format::ids::{HostId, JobId, VpsId};
 use tokio::sync::mpsc;
 
@@ -18,6 +18,8 @@ pub const GUEST_SETUP: &str = "set-up of a virtual server";
 pub const UPDATE_COMMAND: &str = "command of an update";
 /// The same for what that command has printed in one server.
 pub const UPDATE_OUTPUT: &str = "output of an update";
+/// The same for the password of the account of test calls.
+pub const TEST_ACCOUNT_PASSWORD: &str = "password for test calls";
 /// The purpose for which the key of a new shared pool is sealed.
 pub const CEPH_KEY: &str = "key of a pool of Ceph";
 
@@ -44,6 +46,10 @@ pub trait Engines: super::Remotes {
 
     /// Who has reached the ports of a server on its host; `None` if that is unknown.
     fn port_visits(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Option<PortVisits>>;
+
+    /// Has a server's host call its echo, which takes up to half a minute. An error means that no
+    /// call was made.
+    fn test_call(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>>;
 
     /// Has a host write down what its service can do now, for example after an installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;

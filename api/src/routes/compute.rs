@@ -41,6 +41,7 @@ pub(super) mod snapshots;
 pub(super) mod storage;
 pub(super) mod switch;
 pub(super) mod tasks;
+pub(super) mod test_call;
 pub(super) mod usage;
 mod user_data;
 pub(super) mod vps;

@@ -79,7 +79,7 @@ use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
 /// The files with endpoints.
-const RESOURCES: [&[Route]; 74] = [
+const RESOURCES: [&[Route]; 75] = [
     session::ROUTES,
     sessions::ROUTES,
     me::ROUTES,
@@ -109,6 +109,7 @@ const RESOURCES: [&[Route]; 74] = [
     compute::addresses::ROUTES,
     compute::forwards::ROUTES,
     compute::ports::ROUTES,
+    compute::test_call::ROUTES,
     compute::certificates::ROUTES,
     compute::phones::ROUTES,
     compute::calls::ROUTES,

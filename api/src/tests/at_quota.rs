@@ -124,6 +124,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "PUT /vps/{vps}/addresses/{address}"
         | "PUT /vps/{vps}/mac"
         | "PATCH /vps/{vps}/ports"
+        | "POST /vps/{vps}/test-call"
+        | "PUT /vps/{vps}/test-call"
         | "POST /vps-tasks/{task}/cancel"
         | "POST /vps-batches/{id}/cancel"
         | "PUT /partitions/{partition}/countries"

@@ -91,6 +91,11 @@ impl Engines for Figures {
         async { Some(PortVisits { visits, watched_seconds: 3_600, ..PortVisits::default() }) }.boxed()
     }
 
+    fn test_call(&self, _: HostId, _: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>> {
+        let audio = TestCall { sent: 100, received: 98, echoed: 98, mos: Some(421), ..TestCall::default() };
+        async move { Ok(TestCall { setup_millis: Some(12), ..audio }) }.boxed()
+    }
+
     fn refresh(&self, _: HostId) -> BoxFuture<'_, ()> {
         async {}.boxed()
     }

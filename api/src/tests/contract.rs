@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 83] = [
+const READS: [(&str, &str); 84] = [
     ("/outages", "OutageList"),
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
@@ -118,6 +118,7 @@ const READS: [(&str, &str); 83] = [
     ("/phones?q=10", "PhoneList"),
     ("/vps/pbx1/phones", "PhoneList"),
     ("/vps/pbx1/ports", "VpsPorts"),
+    ("/vps/pbx1/test-call", "VpsTestCalls"),
     ("/calls?vps=pbx1", "CallList"),
     ("/calls/trace?vps=pbx1&account=101", "CallTrace"),
     ("/calls/quality?vps=pbx1", "CallQuality"),

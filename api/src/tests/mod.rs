@@ -56,6 +56,7 @@ mod setup;
 mod sign_in;
 mod sites;
 mod tasks;
+mod test_call;
 mod types;
 mod users;
 mod visibility;

@@ -143,6 +143,7 @@ words! {
         AddressInUse = "address_in_use",
         MacInUse = "mac_in_use",
         VpsBusy = "vps_busy",
+        NoTestCall = "no_test_call",
         VpsDeleted = "vps_deleted",
         NotAContainer = "not_a_container",
         NotAMachine = "not_a_machine",

@@ -654,5 +654,9 @@ events! {
         0x0c82 EncryptionSet(EncryptionSet), schema 1, Audit, level 18;
         /// A host has new keys, or its tunnels have changed their encryption.
         0x0c83 EncryptionObserved(EncryptionObserved), schema 1, Control, level 18;
+        /// A user has chosen the account for a server's test calls.
+        0x0c90 TestCallSet(TestCallSet), schema 1, Audit, level 18;
+        /// A host has called the echo of a server.
+        0x0c91 TestCallMade(TestCallMade), schema 1, Audit, level 18;
     }
 }

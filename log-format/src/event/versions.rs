@@ -108,6 +108,8 @@ pub enum Feature {
     GuardedHosts,
     /// Servers have rules for their inbound ports, and the telephone templates begin closed.
     InboundPorts,
+    /// Hosts prove the service of a server with a call to its echo.
+    TestCalls,
     /// Hosts encrypt their tunnels.
     EncryptedTunnels,
     /// Moves and restore tests know whether a server has answered on the phones' way.
@@ -154,6 +156,7 @@ impl Feature {
             | Self::CallsSpared
             | Self::GuardedHosts
             | Self::InboundPorts
+            | Self::TestCalls
             | Self::EncryptedTunnels
             | Self::PhonesWay
             | Self::ChosenSettings => 18,

@@ -141,6 +141,8 @@ const FOR_CUSTOMERS: &[&str] = &[
     "SourceServerSet.site",
     "Subject.name",
     "Subject.partition",
+    "TestAccount.echo_number",
+    "TestAccount.name",
     "Transfer.fallback",
     "TurnState.Refused",
     "UnblockEnded.partition",

@@ -42,6 +42,7 @@ fn findings_about(
     fraud::find(shown, &mut findings);
     super::returns::find(shown, &mut findings);
     super::updates::find(shown, &mut findings);
+    super::test_calls::find(shown, &mut findings);
     routes::find(shown, &mut findings);
     super::reachability::find(shown, &mut findings);
     certificates::find(shown, &mut findings);

@@ -22,7 +22,12 @@ pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<
 
 /// Asks whether a server has the gateway of its first card; `None` if it has no card.
 pub fn gateway_question(compute: &Compute, vps: &Vps) -> Option<Ask> {
-    run_config(compute, &vps.profile, &vps.place.pool).card.map(Ask::Gateway)
+    card_of(compute, vps).map(Ask::Gateway)
+}
+
+/// The address at which a host calls one of its servers.
+pub fn card_of(compute: &Compute, vps: &Vps) -> Option<NicConfig> {
+    run_config(compute, &vps.profile, &vps.place.pool).card
 }
 
 pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {

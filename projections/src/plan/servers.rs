@@ -683,6 +683,7 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
         test_check: None,
+        test_call: None,
         outside: compute
             .forwards()
             .find(|(vps, _)| vps.profile.name == profile.name)

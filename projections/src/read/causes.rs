@@ -120,6 +120,7 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
             ComputeEvent::JobStarted(started) => source_of_task(started, compute),
             ComputeEvent::JobEnded(event) => of_task(event.job),
             ComputeEvent::PhonesCounted(event) => of_task(event.job),
+            ComputeEvent::TestCallMade(event) => event.job.and_then(of_task),
             ComputeEvent::OutageEnded(event) => match (event.outage.job, event.outage.cause) {
                 (Some(job), _) => of_task(job),
                 (None, log_format::event::OutageCause::HostDown) => {

@@ -4,8 +4,8 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{
     Absence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
     HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
-    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, VpsChanged, VpsEntered,
-    Whereabouts,
+    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, VpsChanged,
+    VpsEntered, Whereabouts,
 };
 use log_format::ids::{HostId, JobId};
 use log_format::time::seconds_in_words;
@@ -213,6 +213,25 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 new.renew_at
             )
         }
+        ComputeEvent::TestCallSet(set) => {
+            let name = named(&set.subject.name);
+            match &set.setting {
+                TestCallSetting::Template => format!("The test calls of {name} use its template's account."),
+                TestCallSetting::Off => format!("The test calls of {name} are off."),
+                TestCallSetting::Account(account) => format!(
+                    "The test calls of {name} go from the account {} to {}.",
+                    named(&account.name),
+                    named(&account.echo_number)
+                ),
+            }
+        }
+        ComputeEvent::TestCallMade(made) => format!(
+            "The test call of {}{} has {}: {}.",
+            named(&made.subject.name),
+            made.occasion.in_words(),
+            if made.call.works() { "worked" } else { "failed" },
+            made.call
+        ),
         ComputeEvent::CallHabitsLearned(own) => {
             format!("The host has learned which foreign calls are usual for {}.", named(&own.subject.name))
         }

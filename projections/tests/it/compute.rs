@@ -46,6 +46,7 @@ mod shared;
 mod sites;
 mod snapshots;
 mod tenants;
+mod test_calls;
 mod tolls;
 mod trunks;
 mod undo;

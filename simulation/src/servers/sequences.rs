@@ -118,6 +118,8 @@ pub enum Check {
     HalfUpdated,
     /// A command that harms its server runs in a second one.
     BadUpdateSpreads,
+    /// A test call that failed before an update too has that update rolled back.
+    NeedlessRollback,
 }
 
 impl Check {
@@ -151,6 +153,7 @@ impl Check {
             | Self::FalseOutage
             | Self::FailoverToNowhere
             | Self::HalfUpdated
+            | Self::NeedlessRollback
             | Self::BadUpdateSpreads => 9,
         }
     }

@@ -196,6 +196,11 @@ impl Site {
             let Flown::Landed(report) = self.fly(*host, flight, around) else { return true };
             reconciler.ended(name, report.as_ref());
             shell.landed.insert(name.clone());
+            if let Some(call) =
+                report.as_ref().and_then(|ended| super::test_calls::before_step(at.compute, ended))
+            {
+                self.report(*host, call);
+            }
             report.into_iter().filter(|_| !name.is_batched()).for_each(|report| self.report(*host, report));
             false
         });

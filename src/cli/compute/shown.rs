@@ -215,7 +215,11 @@ fn copy_rows(vps: &Vps) -> Vec<(&str, String)> {
     ]
 }
 
-pub(super) fn print_vps_details(shown: &VpsWithUsage, visits: Option<&VpsPortVisits>) {
+pub(super) fn print_vps_details(
+    shown: &VpsWithUsage,
+    visits: Option<&VpsPortVisits>,
+    test_calls: Vec<(&'static str, String)>,
+) {
     let VpsWithUsage { vps, storage, load, survival } = shown;
     let some = |count: Option<u64>, after: &str| {
         count.map(|count| format!(", {} {after}", bytes_in_words(count))).unwrap_or_default()
@@ -268,6 +272,7 @@ pub(super) fn print_vps_details(shown: &VpsWithUsage, visits: Option<&VpsPortVis
         &[
             first,
             super::service::rows(vps),
+            test_calls,
             place,
             network_rows(vps),
             super::ports::rows(vps, visits),

@@ -19,7 +19,8 @@ use super::several::Servers;
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, exec, figures, forwards, image, listing, logs,
-    parse_size, parting, ports, power, resource_path, shown, snapshots, submit, submit_empty, switch, word,
+    parse_size, parting, ports, power, resource_path, shown, snapshots, submit, submit_empty, switch,
+    test_call, word,
 };
 use crate::address::seconds;
 use crate::ask::{Received, get, send};
@@ -153,6 +154,8 @@ pub enum Command {
     Forward(forwards::Command),
     /// Show or change who may reach which port of a server, and show who has done so
     Ports(ports::Arguments),
+    /// Register at a telephone system, call its echo, and show set-up time, audio and MOS
+    TestCall(test_call::Arguments),
     /// Change the MAC address of a virtual server's first interface
     Mac {
         #[command(flatten)]
@@ -427,7 +430,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show { format, vps: NameArguments { name, host } } => {
             let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
-                Format::Text => shown::print_vps_details(&vps, ports::visits_of(host, &vps.vps).as_ref()),
+                Format::Text => shown::print_vps_details(
+                    &vps,
+                    ports::visits_of(host, &vps.vps).as_ref(),
+                    test_call::rows(host, &vps.vps),
+                ),
                 Format::Json => output::indented(&vps),
             }
             Ok(())
@@ -444,6 +451,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Address(command) => addresses::run(command),
         Command::Forward(command) => forwards::run(command),
         Command::Ports(arguments) => ports::run(arguments),
+        Command::TestCall(arguments) => test_call::run(arguments),
         Command::Mac { vps: NameArguments { name, host }, mac, live } => {
             let form = PutVpsMac { mac: mac.clone(), live: *live };
             submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;

@@ -15,6 +15,7 @@ use log_format::event::{EngineKind, MissingPrerequisite, Problem, Template};
 
 pub(crate) use self::archive::Archive;
 use self::debian::System;
+pub(crate) use self::telephone::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
 pub(super) use self::units::{keep_addresses, mask_units};
 use super::programs;
 use crate::context::CallContext;

@@ -11,10 +11,10 @@ use std::time::Duration;
 use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
-    AddressProbe, Ask, Contents, DeadConnection, EngineRequest, HiddenResets, LeaseGrant, NicConfig,
-    Question, RunConfig, ServerSource,
+    AddressProbe, Ask, Contents, DeadConnection, EchoAccount, EngineRequest, HiddenResets, LeaseGrant,
+    NicConfig, Question, RunConfig, ServerSource, TestCallOrder,
 };
-use log_format::event::{EngineKind, Mac, Problem, VpsSpec};
+use log_format::event::{EngineKind, Mac, Problem, TestAccount, VpsSpec};
 
 use crate::guest::time_zone;
 use crate::problem::{invalid, quoted};
@@ -40,6 +40,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Check(needs) => check_definition(&needs.definition),
         EngineRequest::Ask(questions) => check_questions(questions),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
+        EngineRequest::TestCall(_, card, order) => check_card(card).and(check_test_call(order)),
         EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
         EngineRequest::Probe(probe) => check_probe(probe),
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
@@ -127,8 +128,18 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     definition.addresses().try_for_each(check_card)?;
     check_name_servers(&definition.name_servers)?;
     check_time_zone(definition)?;
+    definition.test_call.as_deref().map_or(Ok(()), check_test_call)?;
     ports::check_definition(definition)?;
     check_cards(definition)
+}
+
+fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
+    let is_sound =
+        |own: &EchoAccount| TestAccount::is_name(&own.name) && TestAccount::is_number(&own.echo_number);
+    if order.port == 0 || !order.account.as_ref().is_none_or(is_sound) {
+        return Err(invalid("a test call needs a port, an account such as 199, and a number such as 600"));
+    }
+    Ok(())
 }
 
 fn check_orders(Orders { networks, watched, sip_targets, .. }: &Orders) -> Result<(), Problem> {

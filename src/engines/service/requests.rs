@@ -50,6 +50,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
         let started = EngineResponse::Started;
+        let called = EngineResponse::Called;
         let make_pool = |name: &str, kind, site: &_| self.pools.make(name, kind, site, context);
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
@@ -62,6 +63,7 @@ impl Service {
             EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
             EngineRequest::Tolls(vps, given, orders) => self.end_tolls(vps, &given, &orders).map(done),
+            EngineRequest::TestCall(vps, card, order) => self.test_call(vps, &card, order).map(called),
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),

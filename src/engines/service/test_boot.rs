@@ -59,19 +59,23 @@ impl Service {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
         }
         definition.isolate();
+        // The definition is written to disk, and the call's password must not be.
+        let order = definition.test_call.take();
         let marked = fs::create_dir_all(&place.folder)
             .and_then(|()| fs::write(place.folder.join(TEST_BOOT_MARKER), ""));
         let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&place, guest.as_ref(), &definition, context));
+        let order = order.filter(|_| reply == Ok(Reply::Answered));
+        let call = order.and_then(|order| self.call_copy(fence.vps, &definition, &order, context));
         self.private_links.forget_isolated(fence.vps);
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&place) {
             end_test_boot(&place)?;
         }
-        reply.map(EngineResponse::of_reply)
+        reply.map(|reply| call.map_or(EngineResponse::of_reply(reply), EngineResponse::Called))
     }
 
     /// The best reply of a server in a test boot. Fails if the server exits.

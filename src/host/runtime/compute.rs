@@ -26,5 +26,6 @@ mod standbys;
 pub(crate) mod state_backup;
 mod strangers;
 pub(crate) mod tasks;
+pub(crate) mod test_calls;
 mod updates;
 pub(crate) mod watch;

@@ -44,6 +44,7 @@ use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteDesk, SiteTask};
 use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
+use super::compute::test_calls::TestCallTask;
 use super::compute::watch::WatchTask;
 use super::driver::{self, Outlets};
 use super::figures::reports::FigureReports;
@@ -422,6 +423,7 @@ impl Startup<'_> {
     fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
         self.start_task(SipReportTask::new(&services.engines, sensors));
+        self.start_task(TestCallTask::new(&services.engines));
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
         self.start_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
         self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));

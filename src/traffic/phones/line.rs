@@ -14,13 +14,11 @@ use sip::Message;
 use sip::builder::{Request, Response};
 
 use super::super::dice::Dice;
+use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
-use super::super::wire::text;
+use super::super::wire::{text, values};
 use super::{FIRST_WAIT, Nonce, PhoneOptions, TRANSMISSIONS, USER_AGENT};
 
-/// The audio of one packet: 160 samples of G.711.
-const PACKET_TIME: Duration = Duration::from_millis(20);
-const SAMPLES: u8 = 160;
 /// How much longer than planned a callee talks if no BYE comes.
 const OVERTIME: Duration = Duration::from_secs(5);
 
@@ -244,20 +242,9 @@ impl Line {
 }
 
 impl Voice {
-    /// The next packet (RFC 3550, 5.1), with a tone of 400 Hz.
     fn speak(&mut self) -> Outgoing {
         self.packets = self.packets.wrapping_add(1);
         self.next = self.next.after(PACKET_TIME);
-        let mut packet = vec![0x80, 0];
-        packet.extend(self.packets.to_be_bytes());
-        packet.extend((u32::from(self.packets) * u32::from(SAMPLES)).to_be_bytes());
-        packet.extend(self.source.to_be_bytes());
-        packet.extend((0..SAMPLES).map(|sample| if sample % 20 < 10 { 0x50 } else { 0xd0 }));
-        Outgoing::Audio(self.port, packet)
+        Outgoing::Audio(self.port, rtp::tone(rtp::PCMU, self.packets, self.source))
     }
-}
-
-fn values(message: &Message<'_>, name: &str) -> Vec<String> {
-    let named = message.headers().filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()));
-    named.map(|header| text(Some(header.value))).collect()
 }

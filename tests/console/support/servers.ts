@@ -58,6 +58,13 @@ export async function withServer(page: Page, server: ReturnType<typeof aServer>)
     [`/vps/${server.id}`]: server,
     [`/vps/${server.id}/phones`]: { ...list(), complete: true, failing: [] },
     [`/vps/${server.id}/ports`]: { ...server.ports, visits: null },
+    [`/vps/${server.id}/test-call`]: {
+      mode: 'template',
+      account: null,
+      echo_number: null,
+      last: null,
+      last_of_copy: null,
+    },
     [`/vps/${server.id}/history`]: list(),
     '/outages': list(),
     [`/hosts/${server.host.id}/servers`]: {

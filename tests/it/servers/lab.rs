@@ -99,11 +99,16 @@ impl Lab {
     /// one is built here, because the hosts reach no mirror of Debian.
     pub(crate) fn template(&self) -> String {
         let Ok(name) = std::env::var("PALISADE_TEMPLATE") else { return "registrar".to_owned() };
+        self.fetch_template(&name);
+        name
+    }
+
+    /// Gives both engine services the archive of a template.
+    pub(super) fn fetch_template(&self, name: &str) {
         let cache = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/templates").as_ref();
         for place in READY {
-            engines::fetch_template(&name, cache, &self.directory(place), &Default::default()).unwrap();
+            engines::fetch_template(name, cache, &self.directory(place), &Default::default()).unwrap();
         }
-        name
     }
 
     /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.

@@ -13,6 +13,7 @@ mod database;
 mod live;
 mod lost;
 mod neighbour;
+mod test_calls;
 mod updates;
 
 use std::env;

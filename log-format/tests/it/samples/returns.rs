@@ -66,6 +66,7 @@ pub(super) fn events() -> Vec<Event> {
     [
         &others[..],
         &purges,
+        &test_calls(),
         &outages,
         &updates(),
         &encryption(),
@@ -121,6 +122,35 @@ fn updates() -> Vec<Event> {
         JobPlanned { job, steps, cause: None }.into(),
         JobStepDone { job, step: Step::RunCommand, output: Output::Ran(Box::new(run)) }.into(),
     ]
+}
+
+fn test_calls() -> Vec<Event> {
+    let password = Sealed { key: SecretId::new([0x5e; 16]), bytes: vec![1, 2] };
+    let account = TestAccount { name: "199".to_owned(), password, echo_number: "*43".to_owned() };
+    let settings = [TestCallSetting::Account(account), TestCallSetting::Template, TestCallSetting::Off];
+    let working = TestCall {
+        setup_millis: Some(12),
+        audio_port: Some(10_002),
+        sent: 100,
+        received: 99,
+        echoed: 99,
+        jitter_micros: 250,
+        mos: Some(433),
+        ..TestCall::default()
+    };
+    let failed = TestCallFault::ALL.map(|fault| TestCall {
+        fault: Some(fault),
+        status: Some(404),
+        ..TestCall::default()
+    });
+    let calls = [working].into_iter().chain(failed).zip(TestCallOccasion::ALL.into_iter().cycle());
+    let job = Some(JobId::new([0xe2; 16]));
+    let made = calls.map(|(call, occasion)| TestCallMade { subject: subject(), occasion, job, call }.into());
+    settings
+        .into_iter()
+        .map(|setting| TestCallSet { subject: subject(), setting }.into())
+        .chain(made)
+        .collect()
 }
 
 fn encryption() -> Vec<Event> {

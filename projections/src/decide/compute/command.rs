@@ -11,6 +11,7 @@ mod ports;
 mod probed;
 mod remote;
 mod routing;
+mod test_call;
 mod wire;
 
 use std::collections::BTreeSet;
@@ -38,6 +39,7 @@ pub use self::remote::{
     SourceChange, ToldServer, Trusted,
 };
 pub use self::routing::{NewRouting, RoutingCommand};
+pub use self::test_call::TestCallCommand;
 use self::wire::WireCommand;
 
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
@@ -339,6 +341,17 @@ pub enum Report {
     PublicAddresses(Vec<IpAddr>, Option<Vec<(IpAddr, std::net::SocketAddr)>>),
     /// The keys of the reporting host, and which of its tunnels it encrypts.
     Encryption(log_format::event::HostEncryption),
+    /// The reporting host has made a test call by itself.
+    TestCall {
+        /// The server.
+        vps: VpsId,
+        /// Why it was made.
+        occasion: log_format::event::TestCallOccasion,
+        /// The task that has caused it.
+        job: Option<JobId>,
+        /// What it has found.
+        call: log_format::event::TestCall,
+    },
 }
 
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
@@ -510,6 +523,8 @@ pub enum ComputeCommand {
     LeaveBehind(PoolRef, VpsId),
     /// Give a server no address that another machine on the network has.
     Probed(Box<Probed>),
+    /// A command about the test calls of a server.
+    TestCall(VpsId, TestCallCommand),
 }
 
 impl ComputeCommand {

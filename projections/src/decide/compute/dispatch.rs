@@ -83,6 +83,7 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),
         ComputeCommand::BackUp(vps) => rules.copy_now(vps, true),
         ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
+        ComputeCommand::TestCall(vps, asked) => rules.decide_test_call(vps, asked),
         ComputeCommand::Restart(vps) => rules.restart(vps),
         ComputeCommand::Snapshot(vps, label) => rules.take_snapshot(vps, label),
         ComputeCommand::RemoveSnapshot(vps, label) => rules.remove_snapshot(vps, &label),

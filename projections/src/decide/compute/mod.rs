@@ -18,7 +18,7 @@ mod sites;
 mod state;
 mod values;
 
-pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed};
+pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed, TestCallCommand};
 pub use command::{
     BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
     NewRouting, PartitionCommand, RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted,
@@ -60,6 +60,9 @@ pub use servers::outages::ServiceReport;
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::shared::Recovery;
 pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
+pub use servers::test_calls::{
+    RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, lack_of_test_account,
+};
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};

@@ -601,6 +601,7 @@ impl Compute {
             .filter_map(key)
             .chain(of_setups)
             .chain(self.keys_of_updates())
+            .chain(self.keys_of_test_accounts())
             .chain(of_repositories)
             .chain(of_sites)
             .chain(self.fence_key().map(|sealed| sealed.key))

@@ -218,6 +218,8 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::AddressRouted
         | Kind::FenceStageSet
         | Kind::ServersAsked
+        | Kind::TestCallSet
+        | Kind::TestCallMade
         | Kind::CallHabitsLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
         Kind::JobStarted
         | Kind::JobStepDone

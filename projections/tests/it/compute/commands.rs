@@ -4,7 +4,7 @@
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
-use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, UsageReport};
+use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, TestCallCommand, UsageReport};
 
 use super::*;
 
@@ -91,6 +91,12 @@ fn reports() -> Vec<Report> {
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
         Report::PublicAddresses(Vec::new(), None),
         super::encryption::sending(TWO, Some(Lane::Odd)),
+        Report::TestCall {
+            vps: VPS,
+            occasion: TestCallOccasion::Update,
+            job: Some(JOB),
+            call: test_calls::REFUSED,
+        },
     ]
 }
 
@@ -436,6 +442,7 @@ fn commands() -> Vec<ComputeCommand> {
                 retention: last(2),
                 is_checked: true,
             }),
+            ComputeCommand::TestCall(VPS, TestCallCommand::Set(test_calls::account("199", "600"))),
         ],
     ]
     .concat()
@@ -508,6 +515,7 @@ fn no_command_changes_its_bytes() {
         .chain(learnt)
         .chain(further_routing_commands())
         .chain(fencing_commands())
+        .chain([ComputeCommand::TestCall(VPS, TestCallCommand::Record(test_calls::WORKS))])
         .chain(
             [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![VPS])]
                 .map(ComputeCommand::Batch),

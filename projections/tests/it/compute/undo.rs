@@ -124,6 +124,20 @@ fn protection(subject: Subject) -> Vec<Row> {
         (CallHabitsLearned { subject: subject.clone(), habits }.into(), |cluster, _| {
             format!("{:?}", cluster.state().call_habits(cluster.vps("a").id))
         }),
+        (
+            TestCallSet { subject: subject.clone(), setting: test_calls::account("199", "600") }.into(),
+            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.vps("a").id).setting),
+        ),
+        (
+            TestCallMade {
+                subject: subject.clone(),
+                occasion: TestCallOccasion::Request,
+                job: None,
+                call: test_calls::WORKS,
+            }
+            .into(),
+            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.vps("a").id).last),
+        ),
         (SipAnswered { subject, port: 5070 }.into(), |cluster, _| {
             format!("{:?}", cluster.state().sip_port(cluster.vps("a").id))
         }),

@@ -11,7 +11,7 @@ pub(super) fn order(program: &str, at_once: u16, servers: Vec<VpsId>) -> BatchCo
     )
 }
 
-fn ran(code: u8) -> Result<Output, Problem> {
+pub(super) fn ran(code: u8) -> Result<Output, Problem> {
     let output = Some(Sealed { key: SecretId::new([8; 16]), bytes: Vec::new() });
     Ok(Output::Ran(Box::new(CommandRun {
         exit_code: Some(code),
@@ -42,7 +42,7 @@ impl Cluster {
         self.finish_rollback();
     }
 
-    fn finish_rollback(&mut self) {
+    pub(super) fn finish_rollback(&mut self) {
         self.start_due();
         assert!(matches!(self.job().work, JobKind::Rollback { .. }), "{:?}", self.job());
         self.work_until(None);

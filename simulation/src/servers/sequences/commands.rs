@@ -52,6 +52,7 @@ commands! {
     "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
     "SetTolls": Asked::SetTolls(_) => NO_SERVER;
+    "TestCall": Asked::TestCall(..) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
     "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;
     "Replicate": Asked::Replicate(_) => DRAWN;

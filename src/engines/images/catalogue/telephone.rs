@@ -13,6 +13,10 @@ use super::debian::{ConfigFile, System};
 use crate::problem::{invalid, quoted};
 use crate::volume::root::{Access, Root};
 
+/// The account for test calls, which reaches no phone and no trunk.
+pub(crate) const TEST_ACCOUNT: &str = "palisade-test";
+/// The file in which a running server has that account's password.
+pub(crate) const TEST_PASSWORD_FILE: &str = "/run/palisade-test-call";
 /// The most accounts that a server can be created with.
 const MAX_ACCOUNTS: usize = 1_000;
 /// The most digits of an account's number.
@@ -24,6 +28,8 @@ const LIST_ACCOUNTS: ConfigFile =
     ("usr/local/sbin/list-sip-accounts", 0o755, include_str!("telephone/list-sip-accounts"));
 const MAKE_CERTIFICATE: ConfigFile =
     ("usr/local/sbin/make-sip-certificate", 0o755, include_str!("telephone/make-sip-certificate"));
+const TEST_CALL_PASSWORD: ConfigFile =
+    ("usr/local/sbin/test-call-password", 0o755, include_str!("telephone/test-call-password"));
 const READ_FORWARDS: ConfigFile = ("usr/local/sbin/forwards", 0o755, include_str!("telephone/forwards"));
 const WATCH_FORWARDS: ConfigFile =
     ("etc/systemd/system/follow-forwards.path", 0o644, include_str!("telephone/follow-forwards.path"));
@@ -40,6 +46,7 @@ pub(super) static ASTERISK: System = System {
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
+        TEST_CALL_PASSWORD,
         READ_FORWARDS,
         WATCH_FORWARDS,
         FOLLOW_FORWARDS,
@@ -67,6 +74,7 @@ pub(super) static KAMAILIO: System = System {
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
+        TEST_CALL_PASSWORD,
         READ_FORWARDS,
         WATCH_FORWARDS,
         FOLLOW_FORWARDS,
@@ -168,7 +176,7 @@ mod tests {
             (&ASTERISK, [format!("exten => {ECHO_NUMBER},1,"), format!("capture_address = {address}")]),
             (&KAMAILIO, [format!("ECHO_NUMBER \"{ECHO_NUMBER}\""), format!("\"sip:{address}\"")]),
         ] {
-            for line in lines {
+            for line in lines.into_iter().chain([TEST_ACCOUNT, TEST_PASSWORD_FILE].map(str::to_owned)) {
                 assert!(system.files.iter().any(|(_, _, text)| text.contains(&line)), "{line}");
             }
         }

@@ -243,6 +243,7 @@ impl Host {
             may_emulate: true,
             expects_sip: false,
             test_check: None,
+            test_call: None,
             outside: None,
             more_addresses: Vec::new(),
             options: Vec::new(),

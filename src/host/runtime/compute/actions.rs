@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, Password, Progress, SharedRequest, image_pool,
+    Contents, EngineRequest, EngineResponse, Fence, Password, Progress, RunConfig, SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
-use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step};
+use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion};
 use log_format::ids::VpsId;
 use projections::decide::{Report, Vps};
 use projections::plan::resets;
@@ -61,6 +61,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             };
             planned.report_step(sent.map(Output::Sent))
         }
+        Action::Request(EngineRequest::TestBoot(fence, definition), _) => {
+            planned.report(test_boot(engines, planned, *fence, definition).await)
+        }
         Action::Request(order, secret) => {
             planned.report(send_engine_request(engines, planned, order.clone(), secret.clone()).await)
         }
@@ -78,10 +81,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Migrate(machine) => planned
             .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
         Action::AwaitIdle(vps) => {
-            await_idle(engines, *vps).await;
-            if let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name {
-                engines.allow_command(job);
-            }
+            await_gap(engines, planned, *vps).await;
             planned.report_step(Ok(Output::Done))
         }
         Action::RunCommand(job) => planned.report_step(engines.run_command(*job).await),
@@ -140,6 +140,16 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
     if let ActionKey::Step(job, ..) = planned.name {
         engines.progress().insert(job, progress);
     }
+}
+
+/// The test call of an update comes before its last wait, since a phone may begin a call meanwhile.
+async fn await_gap(engines: &EngineHost, planned: &PlannedAction, vps: VpsId) {
+    let ActionKey::Step(job, Step::AwaitIdleAgain, _) = planned.name else {
+        return await_idle(engines, vps).await;
+    };
+    engines.call_for_update(job, TestCallOccasion::BeforeUpdate).await;
+    await_idle(engines, vps).await;
+    engines.allow_command(job);
 }
 
 /// Waits until a server has had no call for a second. The job's deadline aborts the wait.
@@ -259,6 +269,31 @@ async fn send_engine_request(
         }
     }
     answer
+}
+
+/// Boots the copy of a restore test, and has it called.
+async fn test_boot(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    fence: Fence,
+    definition: &RunConfig,
+) -> Result<EngineResponse, Problem> {
+    let boot =
+        |definition| send_engine_request(engines, planned, EngineRequest::TestBoot(fence, definition), None);
+    let ActionKey::Step(job, ..) = planned.name else { return boot(definition.clone()).await };
+    let mut with_call = definition.clone();
+    engines.add_test_call(job, &mut with_call).await;
+    match boot(with_call).await {
+        Ok(EngineResponse::Called(call)) => {
+            engines.report_call_to_copy(job, call).await;
+            Ok(EngineResponse::Reached)
+        }
+        // An engine service that was not restarted after an upgrade still tests backups.
+        Err(problem) if problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
+            boot(definition.clone()).await
+        }
+        answer => answer,
+    }
 }
 
 async fn send_both(

@@ -20,8 +20,8 @@ use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{
-    Feature, HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, Transfer,
-    Virtualization,
+    Feature, HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall,
+    Transfer, Virtualization,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{
@@ -73,6 +73,8 @@ pub(super) enum PeerEngineRequest {
     Strangers(String, Vec<IpAddr>),
     /// Asks who has reached the ports of a server.
     Visits(VpsId),
+    /// Asks for a test call to a server.
+    TestCall(VpsId),
 }
 
 /// This host's client for its engine service. It also transfers snapshots.
@@ -333,6 +335,7 @@ impl EngineHost {
             Ok(
                 PeerEngineRequest::Measure(_)
                 | PeerEngineRequest::Holdings(_)
+                | PeerEngineRequest::TestCall(_)
                 | PeerEngineRequest::Strangers(..),
             ) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
             Ok(question) => self.handle_request(from, question).await,
@@ -352,6 +355,11 @@ impl EngineHost {
             PeerEngineRequest::Visits(vps) => serde_json::to_vec(
                 &self.query(EngineRequest::Visits(vps)).await.map_err(|problem| problem.detail)?,
             ),
+            PeerEngineRequest::TestCall(vps) => {
+                // The host that asks may have changed the account a moment ago.
+                self.host.confirm().await;
+                serde_json::to_vec(&self.call_echo(vps).await)
+            }
             PeerEngineRequest::Survey => serde_json::to_vec(&self.refresh_capabilities().await?),
             PeerEngineRequest::Bridges => {
                 // The host that asks may have added a network a moment ago.
@@ -451,6 +459,14 @@ impl Engines for EngineHost {
         answer
             .map(|answer| if let Some(EngineResponse::Visits(visits)) = answer { visits } else { None })
             .boxed()
+    }
+
+    fn test_call(&self, host: HostId, vps: VpsId) -> BoxFuture<'_, Result<TestCall, Problem>> {
+        let lost = move |why| {
+            Err(Problem::new(ProblemCode::TargetUnreachable, format!("host {}: {why}", self.host_name(host))))
+        };
+        let answer = self.request_from_host(host, PeerEngineRequest::TestCall(vps));
+        answer.map(move |answer| answer.unwrap_or_else(lost)).boxed()
     }
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use api::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{Ask, Reply};
-use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, UpdateCommand};
+use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
 use projections::plan::checks::question_of;
@@ -136,10 +136,16 @@ impl EngineHost {
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.ask(update.vps, update.ask.clone()).await;
+            let drops_strangers = reply.is_only_nearby();
             let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
-                return verdict.map(|()| Output::Done).map_err(failed);
+                verdict.map_err(failed)?;
+                // Its phones have vouched for it, and a new firewall in the guest would only drop the call.
+                if !drops_strangers {
+                    self.call_for_update(job, TestCallOccasion::Update).await;
+                }
+                return Ok(Output::Done);
             }
             sleep(ASK_INTERVAL).await;
         }

@@ -65,6 +65,7 @@ const TABS: Record<string, [text: Place[0], part: string]> = {
   'no-copy': ['recovery', 'recovery'],
   'late-copy': ['recovery', 'recovery'],
   'check-failed': ['recovery', 'recovery'],
+  'test-call-failed': ['server', 'settings'],
   'forwards-lost': ['server', 'network'],
   'packets-filtered': ['filter', 'limits'],
   'filter-observed': ['filter', 'limits'],

@@ -149,6 +149,8 @@ export const KINDS = {
     'SnapshotRemoved',
     'SipAnswered',
     'PhonesCounted',
+    'TestCallSet',
+    'TestCallMade',
     'OutageEnded',
     'RepositoryLocated',
     'FailoverSet',

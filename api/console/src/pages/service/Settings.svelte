@@ -17,6 +17,7 @@
   import { storageFacts } from '../vps/facts';
   import { isHeld } from '../vps/servers';
   import { shownCheck } from './check';
+  import TestCall from './TestCall.svelte';
   import { timeAway } from './verdict';
 
   const { vps }: { vps: VpsWithUsage } = $props();
@@ -78,6 +79,7 @@
 {#if isAsked && form.Component !== null}<form.Component {vps} onclose={() => (isAsked = false)} />{/if}
 
 {#if !showsPast()}
+  {#if vps.nics.length > 0}<TestCall {vps} />{/if}
   <Section title={own.storage}>
     <p class="dim">{own.storageMore}</p>
     <Facts facts={storageFacts(vps)} />

@@ -189,6 +189,10 @@ export const alerts: Words['alerts'] = {
       (names) => `Die Aktualisierung von ${names} ist fehlgeschlagen.`,
       'Die Aktion wurde angehalten. Die Liste der Server zeigt sie mit der Ausgabe jedes Servers.',
     ],
+    'test-call-failed': [
+      (names) => `Der Testanruf bei ${names} ist fehlgeschlagen.`,
+      'Prüfen Sie Wählplan und RTP-Ports. Die Einstellungen des Servers zeigen den Grund und wiederholen den Anruf.',
+    ],
     'processes-near-limit': [
       (names, n) => `${names} ${verb(n, 'hat', 'haben')} die Höchstzahl an Prozessen fast erreicht.`,
       'Finden Sie heraus, was so viele startet, oder erhöhen Sie die Grenze.',

@@ -195,6 +195,8 @@ export const audit: Words['audit'] = {
     'calls.set': 'Aufbewahrung der Anrufe geändert',
     'partition.tolls': 'Reaktion auf Gebührenbetrug geändert',
     'calls.read': 'Anrufe eingesehen',
+    'vps.test-call': 'Testanruf',
+    'vps.set-test-call': 'Konto für Testanrufe geändert',
     'vps.enter': 'Zugriff in einen Server',
     'vps.copy': 'Server replizieren oder sichern',
     'vps.move': 'Server umziehen',

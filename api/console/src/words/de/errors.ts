@@ -125,6 +125,7 @@ export const errors: Words['errors'] = {
     no_capacity: 'Der Host hat nicht genug Platz.',
     mac_in_use: 'Diese MAC-Adresse ist schon vergeben.',
     'network_missing bridge_missing': 'Dem Host fehlt das Netz des Servers.',
+    no_test_call: 'Ein Testanruf braucht einen laufenden Server mit einer Adresse und einem Konto dafür.',
     vps_busy: 'An diesem Server arbeitet noch eine Aufgabe.',
     cannot_move_live: 'Für diesen Server ist keine Live-Migration möglich.',
     too_many_snapshots: 'Der Server hat zu viele Snapshots. Entfernen Sie einen.',

@@ -500,6 +500,9 @@ export const events: Words['events'] = {
     WebhookTested: ({ of }) =>
       `Der Webhook hat eine Testnachricht ${of('accepted') === 'true' ? '' : 'nicht '}angenommen.`,
     PhonesCounted: ({ of }) => `Bei ${of('vps')} sind ${of('back')} von ${of('phones')} Telefonen zurück.`,
+    TestCallSet: ({ of }) => `Das Konto für Testanrufe bei ${of('vps')} wurde geändert.`,
+    TestCallMade: ({ of }) =>
+      `Der Testanruf bei ${of('vps')} ist ${of('result') === 'works' ? 'gelungen' : 'fehlgeschlagen'}.`,
     VolumeMeasured: ({ of }) => `Das Volume von ${of('vps')} wurde gemessen.`,
     ServerRemembered: ({ of }) => `Der wiederhergestellte Zustand kannte den Server ${of('vps')}.`,
     BillingZoneSet: ({ of }) => `Die Monate der Nutzung folgen der Zeitzone ${of('time_zone')}.`,

@@ -171,6 +171,7 @@ export const health: Words['health'] = {
     service: 'Health-Checks der Telefonanlagen',
     calls: 'Erfassung der Anrufe',
     sip_reports: 'HEP-Spiegelung der Server',
+    test_calls: 'Testanrufe',
     sites: 'Kontakt zu den Standorten',
     state_backup: 'Sicherung des Cluster-Zustands',
     earlier_choices: 'Einstellungen, die vor einem Upgrade gewählt wurden',

@@ -172,6 +172,10 @@ const kinds = {
     (names) => `The update of ${names} has failed.`,
     'Its batch has stopped. The list of servers shows the batch, with each server’s output.',
   ],
+  'test-call-failed': [
+    (names) => `The test call of ${names} has failed.`,
+    'Check the dial plan and the RTP ports. The server’s settings show the reason, and repeat the call.',
+  ],
   'processes-near-limit': [
     (names, n) => `${names} ${verb(n, 'is', 'are')} near the limit of processes.`,
     'Find out what starts so many, or raise the limit.',

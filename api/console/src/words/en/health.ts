@@ -170,6 +170,7 @@ export const health = {
     service: 'Health checks of telephone systems',
     calls: 'Records of calls',
     sip_reports: 'HEP mirroring of the servers',
+    test_calls: 'Test calls',
     sites: 'Contact with sites',
     state_backup: 'Backup of the cluster’s state',
     earlier_choices: 'Settings that were chosen before an upgrade',

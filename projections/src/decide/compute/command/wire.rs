@@ -129,6 +129,7 @@ pub(super) enum WireCommand {
     SetTolls(log_format::event::PartitionTollsSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
+    TestCall(VpsId, super::TestCallCommand),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -174,7 +175,7 @@ macro_rules! convert {
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
-            Probed(a), ChangeDataset(a),
+            Probed(a), ChangeDataset(a), TestCall(a, b),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

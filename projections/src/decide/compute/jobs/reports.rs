@@ -51,6 +51,7 @@ impl Rules<'_> {
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
             Report::Encryption(seen) => self.record_encryption(seen),
             Report::Habits(vps, habits) => self.record_habits(vps, *habits),
+            Report::TestCall { vps, occasion, job, call } => self.record_test_call(vps, occasion, job, call),
             Report::Fraud(vps) => self.stop_fraud(vps),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),

@@ -1,8 +1,8 @@
 //! The rules for updates: a batch that runs a command in each server.
 //!
 //! ```text
-//! no call ─ snapshot ─ no call ─ command ─ check, trunks, phones ─ done
-//!                                   └─ fails ─┴─> the batch stops ─ no call ─ rollback
+//! no call ─ snapshot ─ test call ─ no call ─ command ─ check, trunks, phones, test call ─ done
+//!                                               └─ fails ─┴─> the batch stops ─ no call ─ rollback
 //! ```
 
 use std::time::Duration;
@@ -235,7 +235,7 @@ impl Rules<'_> {
     }
 
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
-    pub(super) fn give_update_up(&self, job: &Job, cause: Problem) -> Vec<Event> {
+    pub(in crate::decide::compute) fn give_update_up(&self, job: &Job, cause: Problem) -> Vec<Event> {
         let has_succeeded = job.command_run().is_some_and(|run| run.exit_code == Some(0));
         let seconds = if has_succeeded { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
         let steps = job.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();

@@ -17,5 +17,6 @@ pub(super) mod reachability;
 pub(super) mod service;
 pub(super) mod shared;
 pub(super) mod spread;
+pub(super) mod test_calls;
 mod tolls;
 pub(super) mod trunks;

@@ -237,6 +237,8 @@ impl Compute {
             ComputeEvent::EncryptionSet(set) => self.routes.encryption = *set,
             ComputeEvent::EncryptionObserved(observed) => self.apply_encryption(observed, at),
             ComputeEvent::CallHabitsLearned(learned) => self.apply_habits(learned),
+            ComputeEvent::TestCallSet(set) => self.apply_test_call_set(set, at),
+            ComputeEvent::TestCallMade(made) => self.apply_test_call_made(made, at),
             ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkReachSet(set) => {

@@ -219,6 +219,12 @@ impl Compute {
         self.kept.servers.insert(id, kept);
     }
 
+    /// The keys of the passwords for test calls. An undelete brings that of a deleted server back.
+    pub(super) fn keys_of_test_accounts(&self) -> impl Iterator<Item = log_format::ids::SecretId> {
+        let of_deleted = self.kept.servers.values().filter_map(|kept| kept.service.as_ref());
+        self.service_facts.values().chain(of_deleted).filter_map(|facts| facts.test_calls.key())
+    }
+
     pub(super) fn apply_vps_undeleted(&mut self, VpsUndeleted { subject, epoch }: &VpsUndeleted) {
         let id = subject.id;
         self.kept.customers.iter_mut().for_each(|own| _ = own.servers.remove(&id));

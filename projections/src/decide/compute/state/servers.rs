@@ -7,6 +7,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::SYSTEM;
+use crate::decide::compute::servers::test_calls::TestCalls;
 
 /// An image of the cluster, with the pools that hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,4 +40,6 @@ pub(in crate::decide::compute) struct ServiceFacts {
     /// What is usual of its calls.
     #[serde(default)]
     pub(in crate::decide::compute) habits: Option<log_format::event::CallHabits>,
+    #[serde(default)]
+    pub(in crate::decide::compute) test_calls: TestCalls,
 }

@@ -1,5 +1,6 @@
 //! The rows about servers and their copies, in this cluster, at a site and in a repository.
 
+use super::super::test_calls::{REFUSED, WORKS};
 use super::*;
 
 const HOUR: u64 = 3_600;
@@ -41,6 +42,11 @@ pub(super) const ROWS: &[Row] = &[
         _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
     }),
     (AlertKind::UpdateFailed, fail_an_update, |scene| scene.cluster.world.pass(86_400)),
+    (
+        AlertKind::TestCallFailed,
+        |scene| scene.cluster.call_by_hand(REFUSED),
+        |scene| scene.cluster.call_by_hand(WORKS),
+    ),
     (AlertKind::RepositoryFailing, fail_to_tidy, |scene| scene.cluster.complete(vault(false))),
     (AlertKind::SiteUnreachable, miss_the_site, |scene| _ = scene.cluster.hear(&[])),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),

@@ -1,16 +1,19 @@
-//! Rule 9 for updates: a bad one reaches one server, and that server does not keep it.
+//! Rule 9 for updates: a bad one reaches one server, and that server does not keep it. A good
+//! one stays.
 
 use log_format::event::{JobKind, TurnState};
 use log_format::ids::{HostId, JobId};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
+use crate::servers::test_calls::works_before;
 
 impl World {
     pub(super) fn watch_updates(&mut self) {
         for (job, host) in self.source.site.commands.clone() {
             if self.judge.updates.contains_key(&job) {
                 self.judge_update(job);
+                self.judge_test_call(job);
             } else {
                 self.note_command(job, host);
             }
@@ -36,6 +39,15 @@ impl World {
         self.judge.updates.insert(id, write);
         (program != "true" && 1 < begun)
             .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
+    }
+
+    fn judge_test_call(&mut self, id: JobId) -> Option<()> {
+        let job = self.source.state().job(id).filter(|_| !works_before(id))?;
+        job.cause.as_ref().filter(|cause| cause.detail.contains("test call"))?;
+        let name = &job.subject.as_ref()?.name;
+        let detail = format!("{name} is rolled back for a test call that failed before its update too");
+        self.find(Check::NeedlessRollback, detail);
+        Some(())
     }
 
     fn judge_update(&mut self, id: JobId) -> Option<()> {

@@ -1,0 +1,73 @@
+<!-- A server's last test calls, and the buttons that make one or choose its account. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { shortTime } from '../../lib/format';
+  import { clock } from '../../state/clock.svelte';
+  import { Polled } from '../../state/polled.svelte';
+  import Act from '../../components/Act.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { TestCall, TestCalls, Vps } from '../compute/dto';
+  import { act, mayAct } from '../compute/writes';
+  import TestCallForm from './TestCallForm.svelte';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.service.testCall;
+  const path = $derived(`/vps/${vps.id}/test-call`);
+  const calls = new Polled<TestCalls>(() => path, { idleMs: 15_000 });
+  $effect(() => calls.follow());
+
+  let isCalling = $state(false);
+  let isAsked = $state(false);
+
+  async function call(): Promise<void> {
+    isCalling = true;
+    await act(vps.name, say.made(vps.name), () => api.write('POST', path));
+    isCalling = false;
+  }
+
+  function verdict(made: TestCall): string {
+    const when = `${shortTime(made.at, clock.now)}, ${say.occasions[made.occasion]}`;
+    if (made.fault === null) return say.worked(when);
+    return [say.failed(when), say.faults[made.fault], made.status && `(SIP ${made.status})`]
+      .filter(Boolean)
+      .join(' ');
+  }
+
+  function figures(made: TestCall): [string, string | null][] {
+    if (made.setup_ms === null) return [];
+    return [
+      [say.setup, `${made.setup_ms}\u00a0ms`],
+      [say.toServer, say.cameBack(made.packets_echoed, made.packets_sent)],
+      [say.fromServer, say.packets(made.packets_received)],
+      ['MOS', made.mos === null ? words.service.unknown : say.score(made.mos)],
+    ];
+  }
+</script>
+
+{#if calls.value !== null}
+  {@const { mode, account, echo_number: echo, last, last_of_copy: ofCopy } = calls.value}
+  <Section title={say.title}>
+    {#snippet actions()}
+      {#if mayAct('vps.edit')}
+        {#if mode !== 'off' && vps.state === 'running'}
+          <Act kind="small" refused={isCalling ? say.calling : null} onclick={call}>{say.call}</Act>
+        {/if}
+        <Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>
+      {/if}
+    {/snippet}
+    <p class="dim">{mode === 'off' ? say.isOff : say.about}</p>
+    {#if last !== null}<p class:warn={!last.works}>{verdict(last)}</p>{/if}
+    {#if ofCopy !== null}<p class:warn={!ofCopy.works}>{verdict(ofCopy)}</p>{/if}
+    <Facts facts={[...(last === null ? [] : figures(last)), [say.account, account], [say.echo, echo]]} />
+  </Section>
+  {#if isAsked}<TestCallForm {vps} before={calls.value} onclose={() => (isAsked = false)} />{/if}
+{/if}
+
+<style>
+  .warn {
+    color: var(--warn-text);
+  }
+</style>

@@ -1,0 +1,58 @@
+<!-- The account with which a server's test calls are made. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Select from '../../components/Select.svelte';
+  import type { TestCalls, Vps } from '../compute/dto';
+  import { done } from '../compute/writes';
+
+  const { vps, before, onclose }: { vps: Vps; before: TestCalls; onclose: () => void } = $props();
+
+  const say = words.service.testCall;
+  const sending = new Sending();
+  const { mode, account, echo_number: echo } = untrack(() => before);
+  const wish = $state({ mode, account: account ?? '', password: '', echo_number: echo ?? '' });
+
+  async function send(): Promise<void> {
+    const body = wish.mode === 'account' ? wish : { mode: wish.mode };
+    if ((await sending.run(() => api.write('PUT', `/vps/${vps.id}/test-call`, body))) === null) return;
+    done(vps.name, words.compute.saved(vps.name));
+    onclose();
+  }
+</script>
+
+<DialogForm
+  title={say.accountOf(vps.name)}
+  submit={words.compute.save}
+  busy={sending.busy}
+  problem={sending.message}
+  onsubmit={send}
+  {onclose}
+>
+  <Select label={say.mode} bind:value={wish.mode}>
+    {#each Object.entries(say.modes) as [name, text] (name)}<option value={name}>{text}</option>{/each}
+  </Select>
+  {#if wish.mode === 'account'}
+    <Field
+      name="account"
+      autocapitalize="off"
+      label={say.account}
+      hint={say.accountHint}
+      {sending}
+      bind:value={wish.account}
+    />
+    <Field
+      name="password"
+      type="password"
+      autocomplete="new-password"
+      label={say.password}
+      {sending}
+      bind:value={wish.password}
+    />
+    <Field name="echo_number" label={say.echo} hint={say.echoHint} {sending} bind:value={wish.echo_number} />
+  {/if}
+</DialogForm>

@@ -1,0 +1,108 @@
+//! Routes that make a test call, show the last ones, and choose their account.
+
+use api_types::compute::{PutVpsTestCall, TestCallMode};
+use http::StatusCode;
+use log_format::event::{Privilege, ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
+use log_format::ids::{HostId, VpsId};
+use projections::decide::{
+    CommandBody, ComputeCommand, RecordedTestCall, Refused, TestCallCommand, VpsState, check_test_account,
+    quoted,
+};
+use warp::reply::Response;
+
+use super::entering::api_error;
+use super::find_vps;
+use crate::app::App;
+use crate::dto::compute::{test_call, vps_test_calls};
+use crate::error::ApiError;
+use crate::ports::TEST_ACCOUNT_PASSWORD;
+use crate::routes::call::Call;
+use crate::routes::respond;
+use crate::routes::route::Route;
+use crate::routes::users::present;
+
+pub(in crate::routes) const ROUTES: &[Route] = &[
+    Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::VpsRead),
+    Route::post("/vps/{vps}/test-call", |call| Box::pin(make(call))).may(Privilege::VpsEdit),
+    Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::VpsEdit),
+];
+
+const MAX_PASSWORD_BYTES: usize = 256;
+
+async fn show(mut call: Call) -> Result<Response, ApiError> {
+    let context = present(&mut call).await?;
+    let rights = call.rights()?;
+    let id = context.view(|views| find_vps(views, rights, call.path_value("vps")))?;
+    context.json(&context.view(|views| vps_test_calls(views.compute.test_calls(id))))
+}
+
+async fn make(mut call: Call) -> Result<Response, ApiError> {
+    let id = call.vps().await?;
+    let write = call.write()?;
+    let ports = &call.app.ports;
+    let made = ports.engines.test_call(host_to_call_from(&call.app, id)?, id).await.map_err(|problem| {
+        if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) {
+            return Refused::Conflict("no_test_call", problem.detail).into();
+        }
+        api_error(problem)
+    })?;
+    let record = ComputeCommand::TestCall(id, TestCallCommand::Record(made));
+    write.submit(ports, CommandBody::compute(record)).await?;
+    let recorded =
+        RecordedTestCall { at: ports.reads.now(), occasion: TestCallOccasion::Request, call: made };
+    respond::json(StatusCode::OK, &test_call(recorded))
+}
+
+fn host_to_call_from(app: &App, id: VpsId) -> Result<HostId, Refused> {
+    let compute = &app.ports.reads.views().compute;
+    let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    if let Some(lack) = compute.lack_of_test_call(vps) {
+        return Err(Refused::Conflict("no_test_call", lack));
+    }
+    if compute.state_of(vps) != VpsState::Running {
+        return Err(Refused::Conflict("no_test_call", format!("{} does not run", vps.profile.name)));
+    }
+    Ok(vps.place.host)
+}
+
+async fn set(mut call: Call) -> Result<Response, ApiError> {
+    let id = call.vps().await?;
+    let form = call.secret_json().await?;
+    let setting = setting_of(&call.app, form).await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::TestCall(id, TestCallCommand::Set(setting))).await
+}
+
+/// Each change needs the password, so that no user dials another number with a stored one.
+async fn setting_of(app: &App, form: PutVpsTestCall) -> Result<TestCallSetting, ApiError> {
+    let PutVpsTestCall { mode, account, password, echo_number } = form;
+    let without_account = match mode {
+        TestCallMode::Template => Some(TestCallSetting::Template),
+        TestCallMode::Off => Some(TestCallSetting::Off),
+        TestCallMode::Account => None,
+        TestCallMode::Other(typed) => {
+            let advice = format!("{} is not known; use template, account or off", quoted(&typed));
+            return Err(ApiError::invalid_field("mode", advice));
+        }
+    };
+    if let Some(setting) = without_account {
+        let members = [("account", &account), ("password", &password), ("echo_number", &echo_number)];
+        return match members.into_iter().find(|(_, value)| value.is_some()) {
+            Some((field, _)) => {
+                Err(ApiError::invalid_field(field, "it is only for the mode account; leave it out"))
+            }
+            None => Ok(setting),
+        };
+    }
+    let name = account.unwrap_or_default().trim().to_owned();
+    let echo_number = echo_number.unwrap_or_default().trim().to_owned();
+    check_test_account(&name, &echo_number)?;
+    let password = password.unwrap_or_default();
+    if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) || password.contains(char::is_control) {
+        return Err(ApiError::invalid_field(
+            "password",
+            "give the account's password: one line of up to 256 bytes",
+        ));
+    }
+    let password = app.ports.secrets.seal(password.into_bytes(), TEST_ACCOUNT_PASSWORD.to_owned()).await?;
+    Ok(TestCallSetting::Account(TestAccount { name, password, echo_number }))
+}

@@ -1,0 +1,27 @@
+//! The order for a test call.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Password;
+
+/// Where and as whom a test call is made.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TestCallOrder {
+    /// The server's port for SIP over UDP.
+    pub port: u16,
+    /// `None`: the account of the templates. A server that lacks it answers with `Missing`.
+    pub account: Option<EchoAccount>,
+}
+
+/// An account, and the number at which it hears its echo.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EchoAccount {
+    /// The user name, perhaps with `@` and a domain.
+    pub name: String,
+    /// Its password.
+    pub password: Password,
+    /// The number to dial.
+    pub echo_number: String,
+}

@@ -1,0 +1,32 @@
+//! Servers whose last test call has failed.
+
+use log_format::event::TestCallOccasion;
+
+use super::{About, AlertKind, Findings};
+use crate::read::Hosting;
+
+pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
+    let compute = shown.compute;
+    for vps in compute.servers().filter(|vps| vps.is_on) {
+        let Some(failed) = compute.test_calls(vps.id).failure() else { continue };
+        let about = About::server(vps);
+        if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at) {
+            continue;
+        }
+        let name = &vps.profile.name;
+        let text =
+            format!("the test call of {name}{} has failed: {}", failed.occasion.in_words(), failed.call);
+        let remedy = if failed.occasion == TestCallOccasion::RestoreTest {
+            format!(
+                "a restored {name} may not connect calls; `palisade backup check {name}` tests its newest backup"
+            )
+        } else {
+            format!(
+                "check its dial plan and its RTP ports, and run `palisade server test-call {name}`; \
+                 if it has no echo number, add `--off`"
+            )
+        };
+        let alert = about.alert(AlertKind::TestCallFailed, &text, &remedy);
+        findings.add(alert, compute.is_test_call_overtaken(vps, shown.now));
+    }
+}

@@ -1,0 +1,13 @@
+//! What a user asks about a server's test calls.
+
+use log_format::event::{TestCall, TestCallSetting};
+use serde::{Deserialize, Serialize};
+
+/// A command about the test calls of one server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TestCallCommand {
+    /// Choose their account.
+    Set(TestCallSetting),
+    /// Record the call that the server's host has just made for the caller.
+    Record(TestCall),
+}

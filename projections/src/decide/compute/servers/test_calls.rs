@@ -1,0 +1,278 @@
+//! Test calls: their account, when one is due, and what follows from a failure.
+
+use std::time::Duration;
+
+use log_format::event::{
+    DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, JobKind, JobOutcome, Privilege, Problem,
+    ProblemCode, Protocol, ServiceCheck, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
+    TestCallOccasion, TestCallSet, TestCallSetting,
+};
+use log_format::ids::{JobId, SecretId, VpsId};
+use log_format::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::decide::Refused;
+use crate::decide::compute::command::TestCallCommand;
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::job::Job;
+use crate::decide::compute::state::{Compute, Vps, VpsState};
+
+/// How long after a failover or a rollback the call waits. Servers that still boot come first.
+const SETTLING_TIME: Duration = Duration::from_secs(15);
+/// How long after a failed call it is tried again, so that its alert ends by itself.
+pub const TEST_CALL_RETRY: Duration = Duration::from_secs(15 * 60);
+/// Calls that nobody watches must not go to these.
+const EMERGENCY_NUMBERS: [&str; 5] = ["000", "110", "112", "911", "999"];
+
+/// A server's account for test calls, and the calls that were made with it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestCalls {
+    /// The account.
+    pub setting: TestCallSetting,
+    set_at: Timestamp,
+    /// The last call to the server itself.
+    pub last: Option<RecordedTestCall>,
+    /// The last call to a copy in a restore test.
+    pub last_of_copy: Option<RecordedTestCall>,
+    /// Whether any call to the server itself has worked.
+    pub has_worked: bool,
+    /// The update before whose command the call has worked.
+    worked_before: Option<JobId>,
+}
+
+/// A test call in the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordedTestCall {
+    /// When it was recorded.
+    pub at: Timestamp,
+    /// Why it was made.
+    pub occasion: TestCallOccasion,
+    /// What it has found.
+    pub call: TestCall,
+}
+
+static NO_CALLS: TestCalls = TestCalls {
+    setting: TestCallSetting::Template,
+    set_at: Timestamp::ZERO,
+    last: None,
+    last_of_copy: None,
+    has_worked: false,
+    worked_before: None,
+};
+
+impl TestCalls {
+    /// The failed call that needs attention, that to the server first.
+    pub fn failure(&self) -> Option<&RecordedTestCall> {
+        self.last.iter().chain(&self.last_of_copy).find(|recorded| self.is_trouble(&recorded.call))
+    }
+
+    /// A PBX that has never answered a test call may just drop strangers.
+    fn is_trouble(&self, call: &TestCall) -> bool {
+        let is_expected = self.has_worked || self.setting != TestCallSetting::Template;
+        call.fault.is_some_and(|fault| is_expected || fault != TestCallFault::RegistrationUnanswered)
+    }
+
+    pub(in crate::decide::compute) const fn key(&self) -> Option<SecretId> {
+        if let TestCallSetting::Account(account) = &self.setting { Some(account.password.key) } else { None }
+    }
+}
+
+impl Compute {
+    /// What the log knows of a server's test calls.
+    pub fn test_calls(&self, vps: VpsId) -> &TestCalls {
+        self.service_facts.get(&vps).map_or(&NO_CALLS, |facts| &facts.test_calls)
+    }
+
+    /// Why a server can get no test call, with the remedy. Only its host knows whether a container
+    /// has the account of the templates.
+    pub fn lack_of_test_call(&self, vps: &Vps) -> Option<String> {
+        let name = &vps.profile.name;
+        let setting = &self.test_calls(vps.id).setting;
+        if !self.has(Feature::TestCalls) {
+            Some("test calls begin once all hosts are upgraded".to_owned())
+        } else if *setting == TestCallSetting::Off {
+            Some(format!("the test calls of {name} are off; `--template` or `--account` switches them on"))
+        } else if vps.profile.addresses().next().is_none() {
+            Some(format!("{name} has no address that a phone could call"))
+        } else if *setting == TestCallSetting::Template && vps.profile.engine != EngineKind::Lxc {
+            Some(lack_of_test_account(name))
+        } else {
+            None
+        }
+    }
+
+    /// The port to which a server's test calls go.
+    pub fn test_call_port(&self, vps: &Vps) -> u16 {
+        if let Some(ServiceCheck::Sip(port)) = self.required_check(vps) {
+            return port;
+        }
+        self.sip_port(vps.id).unwrap_or(DEFAULT_SIP_PORT)
+    }
+
+    /// Whether the copy in a restore test can have the account. An older one may lack it.
+    pub fn may_call_copy(&self, job: &Job) -> bool {
+        self.point_booted_by(job).is_some_and(|point| {
+            let calls = self.test_calls(point.vps);
+            calls.setting == TestCallSetting::Template || calls.set_at < point.taken_at
+        })
+    }
+
+    /// Whether the call has worked before the command of this update, and so must work after it.
+    pub fn call_must_work(&self, job: &Job) -> bool {
+        #[cfg(bug = "failed_call_rolls_back")]
+        if log_format::planted::is_on("failed_call_rolls_back") {
+            return true;
+        }
+        job.vps().is_some_and(|vps| self.test_calls(vps).worked_before == Some(job.id))
+    }
+
+    /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
+    pub fn judged_by_forwards(&self, id: VpsId, call: TestCall) -> TestCall {
+        let Some(port) = call.audio_port.filter(|_| call.works()) else { return call };
+        let own = self.forwards().filter(|(vps, _)| vps.id == id).flat_map(|(_, own)| &own.outside.forwards);
+        let over_udp = Vec::from_iter(own.filter(|forward| forward.protocol == Protocol::Udp));
+        let has = |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
+        let is_for_audio =
+            |forward: &Forward| forward.ports.first < forward.ports.last && !has(forward, DEFAULT_SIP_PORT);
+        let is_missed = over_udp.iter().any(|forward| is_for_audio(forward))
+            && !over_udp.iter().any(|forward| has(forward, port));
+        TestCall { fault: is_missed.then_some(TestCallFault::PortNotForwarded), ..call }
+    }
+
+    /// The failover or rollback that has lately ended, and that no call has followed yet.
+    pub fn task_without_test_call(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
+        let last_call = self.test_calls(vps.id).last.map(|last| last.at);
+        self.recent_jobs(now).filter(|job| job.vps() == Some(vps.id)).find(|job| {
+            let Some((ended_at, JobOutcome::Completed)) = job.end else { return false };
+            let has_replaced = matches!(job.work, JobKind::Takeover { .. } | JobKind::Rollback { .. });
+            last_call < Some(ended_at) && (has_replaced || self.is_failover(job))
+        })
+    }
+
+    /// The call that a server's host should make by itself now, and the task that causes it.
+    pub fn due_test_call(&self, vps: &Vps, now: Timestamp) -> Option<(TestCallOccasion, Option<JobId>)> {
+        let serves = self.state_of(vps) == VpsState::Running && self.outages().open_of(vps.id).is_none();
+        if !serves || self.is_in_update(vps.id) || self.lack_of_test_call(vps).is_some() {
+            return None;
+        }
+        if let Some(job) = self.task_without_test_call(vps, now) {
+            let is_rollback = matches!(job.work, JobKind::Rollback { .. });
+            let occasion = if is_rollback { TestCallOccasion::Rollback } else { TestCallOccasion::Failover };
+            let has_settled = job.end.as_ref().is_some_and(|(at, _)| SETTLING_TIME <= now.since(*at));
+            return has_settled.then_some((occasion, Some(job.id)));
+        }
+        let calls = self.test_calls(vps.id);
+        let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
+        // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
+        let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
+        (is_harmless && TEST_CALL_RETRY <= now.since(failed.at)).then_some((TestCallOccasion::Retry, None))
+    }
+
+    /// Whether an update, an outage or a call that is about to be made says more than the last call.
+    pub(crate) fn is_test_call_overtaken(&self, vps: &Vps, now: Timestamp) -> bool {
+        self.is_in_update(vps.id)
+            || self.outages().open_of(vps.id).is_some()
+            || self.task_without_test_call(vps, now).is_some()
+    }
+
+    /// The calls with another account say nothing about this one, so they are forgotten.
+    pub(in crate::decide::compute) fn apply_test_call_set(&mut self, set: &TestCallSet, at: Timestamp) {
+        self.service_facts.entry(set.subject.id).or_default().test_calls =
+            TestCalls { setting: set.setting.clone(), set_at: at, ..TestCalls::default() };
+    }
+
+    pub(in crate::decide::compute) fn apply_test_call_made(&mut self, made: &TestCallMade, at: Timestamp) {
+        let calls = &mut self.service_facts.entry(made.subject.id).or_default().test_calls;
+        let recorded = Some(RecordedTestCall { at, occasion: made.occasion, call: made.call });
+        if made.occasion == TestCallOccasion::RestoreTest {
+            calls.last_of_copy = recorded;
+            return;
+        }
+        calls.last = recorded;
+        calls.has_worked |= made.call.works();
+        if made.occasion == TestCallOccasion::BeforeUpdate {
+            calls.worked_before = made.job.filter(|_| made.call.works());
+        }
+    }
+}
+
+/// What a user is told about a server without an account for test calls.
+pub fn lack_of_test_account(name: &str) -> String {
+    format!(
+        "{name} has no account for test calls; give it one with \
+         `palisade server test-call {name} --account 199 --echo 600 --password-stdin`"
+    )
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn decide_test_call(&self, id: VpsId, asked: TestCallCommand) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let subject = vps.subject();
+        match asked {
+            TestCallCommand::Set(setting) if setting == self.compute.test_calls(id).setting => Ok(Vec::new()),
+            TestCallCommand::Set(setting) => {
+                if let TestCallSetting::Account(account) = &setting {
+                    check_test_account(&account.name, &account.echo_number)?;
+                }
+                Ok(vec![TestCallSet { subject, setting }.into()])
+            }
+            TestCallCommand::Record(call) => {
+                let occasion = TestCallOccasion::Request;
+                Ok(vec![TestCallMade { subject, occasion, job: None, call }.into()])
+            }
+        }
+    }
+
+    /// Records a call that a host has made by itself. One that an update has broken ends that update.
+    pub(in crate::decide::compute) fn record_test_call(
+        &self,
+        id: VpsId,
+        occasion: TestCallOccasion,
+        job: Option<JobId>,
+        call: TestCall,
+    ) -> Option<Vec<Event>> {
+        let vps = self.compute.vps(id).filter(|vps| self.compute.lack_of_test_call(vps).is_none())?;
+        let task = job.and_then(|job| self.compute.job(job)).filter(|task| task.vps() == Some(id));
+        let is_at = |step| task.is_some_and(|task| task.step() == Some(step));
+        let is_current = match occasion {
+            TestCallOccasion::Request => false,
+            TestCallOccasion::BeforeUpdate => is_at(Step::AwaitIdleAgain),
+            TestCallOccasion::Update => is_at(Step::AwaitService),
+            TestCallOccasion::RestoreTest => is_at(Step::Try),
+            TestCallOccasion::Failover | TestCallOccasion::Rollback => task.is_some(),
+            // A failure that lasts for weeks must not fill the log.
+            TestCallOccasion::Retry => {
+                self.compute.test_calls(id).last.is_some_and(|last| last.call.fault != call.fault)
+            }
+        };
+        let caller = match task {
+            Some(task) if occasion == TestCallOccasion::RestoreTest => task.host(),
+            Some(_) | None => vps.place.host,
+        };
+        if !is_current || caller != self.command.origin.host {
+            return None;
+        }
+        let mut events = vec![TestCallMade { subject: vps.subject(), occasion, job, call }.into()];
+        let is_broken = occasion == TestCallOccasion::Update && !call.works();
+        if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
+            let detail = format!("its test call worked before the command, and now {call}");
+            events.extend(self.give_update_up(update, Problem::new(ProblemCode::EngineFailed, detail)));
+        }
+        Some(events)
+    }
+}
+
+/// Refuses an account or an echo number with which no test call may be made.
+pub fn check_test_account(name: &str, echo_number: &str) -> Result<(), Refused> {
+    if !TestAccount::is_name(name) {
+        return Err(Refused::invalid("account", name, "is not an account, such as 199 or 199@example.com"));
+    }
+    if !TestAccount::is_number(echo_number) {
+        return Err(Refused::invalid("echo_number", echo_number, "is not a number, such as 600 or *43"));
+    }
+    if EMERGENCY_NUMBERS.contains(&echo_number) {
+        let advice = "is an emergency number; name the number of an echo, such as 600";
+        return Err(Refused::invalid("echo_number", echo_number, advice));
+    }
+    Ok(())
+}

@@ -1,0 +1,172 @@
+//! Test calls: what an update's call decides, when one is due, and what its account needs.
+
+use projections::decide::TestCallCommand;
+
+use super::updates::ran;
+use super::*;
+
+pub(super) const WORKS: TestCall = TestCall {
+    fault: None,
+    status: None,
+    setup_millis: Some(9),
+    audio_port: Some(30_000),
+    sent: 100,
+    received: 100,
+    echoed: 100,
+    jitter_micros: 0,
+    mos: Some(441),
+};
+pub(super) const REFUSED: TestCall =
+    TestCall { fault: Some(TestCallFault::CallRefused), status: Some(404), ..WORKS };
+const UNANSWERED: TestCall = TestCall { fault: Some(TestCallFault::RegistrationUnanswered), ..WORKS };
+
+pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
+    let password = Sealed { key: SecretId::new([9; 16]), bytes: Vec::new() };
+    TestCallSetting::Account(TestAccount {
+        name: name.to_owned(),
+        password,
+        echo_number: echo_number.to_owned(),
+    })
+}
+
+impl Cluster {
+    pub(super) fn call_by_hand(&mut self, call: TestCall) {
+        self.grant(ComputeCommand::TestCall(self.pbx, TestCallCommand::Record(call)));
+    }
+
+    fn set_test_account(&self, setting: TestCallSetting) -> ComputeCommand {
+        ComputeCommand::TestCall(self.pbx, TestCallCommand::Set(setting))
+    }
+
+    /// A host reports a call for the newest task.
+    fn report_call(&mut self, host: HostId, occasion: TestCallOccasion, call: TestCall) -> Vec<Event> {
+        self.report(host, Report::TestCall { vps: self.pbx, occasion, job: Some(self.job().id), call })
+    }
+
+    /// Runs an update until its server passes its check again.
+    fn update_with_call(&mut self, before: Option<TestCall>) {
+        self.update(0);
+        self.work_until(Some(Step::AwaitIdleAgain));
+        if let Some(call) = before {
+            assert_ne!(self.report_call(ONE, TestCallOccasion::BeforeUpdate, call), []);
+        }
+        self.answer(Ok(Output::Done));
+        self.answer(ran(0));
+    }
+
+    /// Why the update is given up after this call.
+    fn verdict_after(&mut self, call: TestCall) -> Option<String> {
+        assert_ne!(self.report_call(ONE, TestCallOccasion::Update, call), []);
+        self.job().cause.map(|problem| problem.detail)
+    }
+
+    fn due_call(&self) -> Option<TestCallOccasion> {
+        self.state().due_test_call(self.vps("pbx"), self.world.now).map(|(occasion, _)| occasion)
+    }
+}
+
+#[test]
+fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
+    let spared = [(Some(WORKS), WORKS), (Some(REFUSED), REFUSED), (Some(REFUSED), WORKS), (None, REFUSED)];
+    for (before, after) in spared {
+        let mut cluster = Cluster::new();
+        cluster.call_by_hand(WORKS);
+        cluster.update_with_call(before);
+        assert_eq!(cluster.verdict_after(after), None, "{before:?} {after:?}");
+    }
+    let mut cluster = Cluster::new();
+    cluster.update_with_call(Some(WORKS));
+    assert_eq!(cluster.report_call(TWO, TestCallOccasion::Update, REFUSED), [], "only its host is heard");
+    cluster.call_by_hand(REFUSED);
+    assert_eq!(cluster.job().step(), Some(Step::AwaitService), "a user's call decides nothing");
+    let why = "its test call worked before the command, and now the call to the echo was refused with 404";
+    assert_eq!(cluster.verdict_after(REFUSED).as_deref(), Some(why));
+    assert_eq!(cluster.report_call(ONE, TestCallOccasion::Update, REFUSED), [], "a report may come twice");
+    cluster.answer(Ok(Output::Done));
+    cluster.finish_rollback();
+    cluster.serves("pbx");
+    cluster.world.pass(20);
+    assert_eq!(cluster.due_call(), Some(TestCallOccasion::Rollback));
+}
+
+#[test]
+fn the_call_of_an_earlier_update_or_of_another_account_proves_nothing() {
+    let mut cluster = Cluster::new();
+    cluster.update_with_call(Some(WORKS));
+    cluster.answer(Ok(Output::Done));
+    cluster.start_due();
+    cluster.update_with_call(None);
+    assert_eq!(cluster.verdict_after(REFUSED), None);
+
+    let mut cluster = Cluster::new();
+    cluster.update_with_call(Some(WORKS));
+    cluster.grant(cluster.set_test_account(account("199", "600")));
+    assert_eq!(cluster.verdict_after(REFUSED), None);
+}
+
+#[test]
+fn a_failover_gets_one_call_once_its_server_serves() {
+    let mut cluster = Cluster::protected(FailoverMode::Automatic);
+    cluster.observe("pbx", Condition::Running(None));
+    assert_eq!(cluster.due_call(), None);
+    cluster.fail_over();
+    cluster.observe("pbx", Condition::Running(None));
+    cluster.world.pass(20);
+    assert_eq!(cluster.due_call(), None, "it has not answered yet");
+    cluster.serves("pbx");
+    assert_eq!(cluster.due_call(), Some(TestCallOccasion::Failover));
+    cluster.report_call(TWO, TestCallOccasion::Failover, WORKS);
+    assert_eq!(cluster.due_call(), None);
+}
+
+#[test]
+fn a_failure_is_tried_again_unless_it_is_a_wrong_password_or_a_pbx_that_drops_strangers() {
+    let mut cluster = Cluster::new();
+    cluster.observe("pbx", Condition::Running(None));
+    let mut after = |call| {
+        cluster.call_by_hand(call);
+        assert_eq!(cluster.due_call(), None);
+        cluster.world.pass(16 * 60);
+        (cluster.state().test_calls(cluster.pbx).failure().is_some(), cluster.due_call().is_some())
+    };
+    assert_eq!(after(UNANSWERED), (false, false));
+    assert_eq!(after(TestCall { fault: Some(TestCallFault::RegistrationRefused), ..WORKS }), (true, false));
+    assert_eq!(after(WORKS), (false, false));
+    assert_eq!(after(UNANSWERED), (true, true));
+    assert_eq!(cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED), []);
+    assert_ne!(cluster.report_call(ONE, TestCallOccasion::Retry, WORKS), []);
+}
+
+#[test]
+fn audio_must_use_a_forwarded_port_if_any_are_forwarded_for_it() {
+    let mut cluster = Cluster::new();
+    cluster.forward_pbx(None);
+    let fault = |cluster: &Cluster, port| {
+        cluster.state().judged_by_forwards(cluster.pbx, TestCall { audio_port: Some(port), ..WORKS }).fault
+    };
+    assert_eq!(fault(&cluster, 30_000), None);
+    cluster.grant(routing::forward(cluster.pbx, (10_000, 10_199), 10_000, Some(routing::PUBLIC)));
+    assert_eq!(
+        [fault(&cluster, 10_198), fault(&cluster, 30_000)],
+        [None, Some(TestCallFault::PortNotForwarded)]
+    );
+}
+
+#[test]
+fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
+    let mut cluster = Cluster::new();
+    for (name, number, words) in [
+        ("199\r\nRoute: x", "600", "is not an account"),
+        ("199@a@b", "600", "is not an account"),
+        ("199", "600@carrier", "is not a number"),
+        ("199", "112", "is an emergency number"),
+    ] {
+        let refusal = cluster.ask(cluster.set_test_account(account(name, number))).unwrap_err();
+        assert!(refusal.to_string().contains(words), "{refusal}");
+    }
+    let has_key = |cluster: &Cluster| cluster.state().secret_keys().contains(&SecretId::new([9; 16]));
+    cluster.grant(cluster.set_test_account(account("199@pbx.example.com", "*43")));
+    assert!(has_key(&cluster));
+    cluster.grant(cluster.set_test_account(TestCallSetting::Off));
+    assert!(!has_key(&cluster) && cluster.state().lack_of_test_call(cluster.vps("pbx")).is_some());
+}

@@ -1,0 +1,89 @@
+//! The request `TestCall`: calls a server's echo, by the way that its health check takes.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Mutex;
+use std::thread;
+use std::time::Duration;
+
+use engine_protocol::{ECHO_NUMBER, EchoAccount, NicConfig, Password, RunConfig, TestCallOrder};
+use log_format::event::{Problem, TestCall};
+use log_format::ids::VpsId;
+use traffic::test_call::{Caller, call};
+
+use super::Service;
+use crate::context::CallContext;
+use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
+use crate::lxc::attach::RunningContainer;
+use crate::problem::{IoContext, failed, missing};
+use crate::records::held;
+
+/// The most calls at once. Each holds two threads for up to half a minute.
+const MAX_CALLS: usize = 32;
+/// The pause before a copy gets its second call. Its media relay or database may start late.
+const BOOT_PAUSE: Duration = Duration::from_secs(5);
+
+/// The servers that are being called.
+#[derive(Default)]
+pub(super) struct RunningCalls(Mutex<BTreeSet<VpsId>>);
+
+impl Service {
+    pub(super) fn test_call(
+        &self,
+        vps: VpsId,
+        card: &NicConfig,
+        order: TestCallOrder,
+    ) -> Result<TestCall, Problem> {
+        let account = order.account.map_or_else(|| self.account_of_template(vps), Ok)?;
+        let way = self.way_to(vps, card).map_err(|problem| failed(problem.detail))?;
+        let caller = Caller {
+            from: way.from,
+            server: SocketAddr::new(way.to, order.port),
+            account: &account.name,
+            password: &account.password.0,
+            echo_number: &account.echo_number,
+        };
+        {
+            let mut running = held(&self.test_calls.0);
+            if MAX_CALLS <= running.len() || !running.insert(vps) {
+                return Err(failed("another test call is in progress; try again in half a minute"));
+            }
+        }
+        let made = way.enter(|| call(&caller));
+        held(&self.test_calls.0).remove(&vps);
+        made?.doing("make the test call")
+    }
+
+    /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
+    pub(super) fn call_copy(
+        &self,
+        vps: VpsId,
+        definition: &RunConfig,
+        order: &TestCallOrder,
+        context: &CallContext,
+    ) -> Option<TestCall> {
+        let card = definition.card.as_ref()?;
+        let first = self.test_call(vps, card, order.clone()).ok()?;
+        if first.works() {
+            return Some(first);
+        }
+        thread::sleep(BOOT_PAUSE);
+        context.check().ok()?;
+        self.test_call(vps, card, order.clone()).ok()
+    }
+
+    /// The guest has written the password. It only goes into a digest, and back to that guest.
+    fn account_of_template(&self, vps: VpsId) -> Result<EchoAccount, Problem> {
+        let container = RunningContainer::find(&self.places.of(vps))?;
+        let files = container.ok_or_else(|| failed("the server does not run"))?.files()?;
+        let password = files.read_text(TEST_PASSWORD_FILE).trim().to_owned();
+        if password.is_empty() {
+            return Err(missing("the server has no account for test calls"));
+        }
+        Ok(EchoAccount {
+            name: TEST_ACCOUNT.to_owned(),
+            password: Password(password),
+            echo_number: ECHO_NUMBER.to_owned(),
+        })
+    }
+}

@@ -1,0 +1,179 @@
+//! Makes test calls: on request, around an update, in a restore test, and after a failover.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::ports::TEST_ACCOUNT_PASSWORD;
+use engine_protocol::{EchoAccount, EngineRequest, EngineResponse, Password, RunConfig, TestCallOrder};
+use futures_util::future::join_all;
+use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
+use log_format::ids::{JobId, VpsId};
+use projections::decide::{Job, Report, TEST_CALL_RETRY, lack_of_test_account};
+use projections::plan::checks::card_of;
+use tokio::time::{sleep, timeout};
+
+use super::host::EngineHost;
+use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+
+/// A call ends by itself sooner, and another host waits no longer for an answer.
+const CALL_TIMEOUT: Duration = Duration::from_secs(29);
+/// How often a call that is known to work is tried, before its failure counts. A PBX answers its
+/// check before it has loaded its dial plan.
+const ATTEMPTS: u32 = 3;
+const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
+const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How often the log is searched for calls that are due.
+const LOOK_INTERVAL: Duration = Duration::from_secs(3);
+/// How many of those are made at once. After a failover the host has better things to do.
+const MAX_AT_ONCE: usize = 4;
+
+impl EngineHost {
+    /// Calls the echo of one of this host's servers. An error says nothing about the server.
+    pub(super) async fn call_echo(&self, id: VpsId) -> Result<TestCall, Problem> {
+        let (name, card) = {
+            let compute = &self.host.views().compute;
+            let vps = compute.vps(id).filter(|vps| vps.place.host == self.local_host_id());
+            vps.and_then(|vps| Some((vps.profile.name.clone(), card_of(compute, vps)?)))
+                .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server has no address on this host"))?
+        };
+        let request = EngineRequest::TestCall(id, card, self.test_call_order(id).await?);
+        match timeout(CALL_TIMEOUT, self.client.order(request)).await {
+            Ok(Ok(EngineResponse::Called(call))) => {
+                Ok(self.host.views().compute.judged_by_forwards(id, calls::rate_test_call(call)))
+            }
+            Ok(Err(problem)) if problem.code == ProblemCode::Missing => {
+                Err(Problem::new(ProblemCode::Missing, lack_of_test_account(&name)))
+            }
+            Ok(Err(problem)) => Err(problem),
+            Ok(Ok(_)) | Err(_) => Err(Problem::new(
+                ProblemCode::EnginesUnreachable,
+                "the engine service does not answer in time",
+            )),
+        }
+    }
+
+    async fn test_call_order(&self, id: VpsId) -> Result<TestCallOrder, Problem> {
+        let (port, setting) = {
+            let compute = &self.host.views().compute;
+            let vps =
+                compute.vps(id).ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
+            if let Some(lack) = compute.lack_of_test_call(vps) {
+                return Err(Problem::new(ProblemCode::Invalid, lack));
+            }
+            (compute.test_call_port(vps), compute.test_calls(id).setting.clone())
+        };
+        let TestCallSetting::Account(given) = setting else {
+            return Ok(TestCallOrder { port, account: None });
+        };
+        let opened = self.secrets.open(given.password, TEST_ACCOUNT_PASSWORD.to_owned()).await;
+        let password = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
+        let password = Password(String::from_utf8_lossy(&password).into_owned());
+        let account = EchoAccount { name: given.name, password, echo_number: given.echo_number };
+        Ok(TestCallOrder { port, account: Some(account) })
+    }
+
+    /// Makes the call of an update. The leader rolls that back if its command has broken the call.
+    pub(super) async fn call_for_update(&self, job: JobId, occasion: TestCallOccasion) {
+        let update = {
+            let compute = &self.host.views().compute;
+            compute.job(job).and_then(|job| Some((job.vps()?, compute.call_must_work(job))))
+        };
+        if let Some((vps, must_work)) = update {
+            self.call_and_report(vps, occasion, Some(job), must_work).await;
+        }
+    }
+
+    async fn call_and_report(
+        &self,
+        vps: VpsId,
+        occasion: TestCallOccasion,
+        job: Option<JobId>,
+        should_work: bool,
+    ) {
+        let mut last = None;
+        for attempt in 1..=ATTEMPTS {
+            let is_final = match self.call_echo(vps).await {
+                Ok(call) => last.insert(call).works() || !should_work,
+                Err(problem) if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) => true,
+                Err(problem) => {
+                    tracing::info!(%vps, %problem, "cannot make a test call");
+                    false
+                }
+            };
+            if is_final || attempt == ATTEMPTS {
+                break;
+            }
+            sleep(ATTEMPT_PAUSE).await;
+        }
+        if let Some(call) = last {
+            self.report_test_call(Report::TestCall { vps, occasion, job, call }).await;
+        }
+    }
+
+    /// The report of a step must not overtake this one, so it is repeated until the log has it.
+    async fn report_test_call(&self, report: Report) {
+        while self.report(report.clone()).await.is_err() {
+            sleep(REPORT_RETRY_DELAY).await;
+        }
+    }
+
+    /// Adds the call to the test boot of a restore test, if the copy can have an account for it.
+    pub(super) async fn add_test_call(&self, job: JobId, definition: &mut RunConfig) {
+        let vps = {
+            let compute = &self.host.views().compute;
+            compute.job(job).filter(|job| compute.may_call_copy(job)).and_then(Job::vps)
+        };
+        if let Some(vps) = vps {
+            definition.test_call = self.test_call_order(vps).await.ok().map(Box::new);
+        }
+    }
+
+    pub(super) async fn report_call_to_copy(&self, job: JobId, call: TestCall) {
+        let vps = self.host.views().compute.job(job).and_then(Job::vps);
+        if let Some(vps) = vps {
+            let occasion = TestCallOccasion::RestoreTest;
+            let call = calls::rate_test_call(call);
+            self.report_test_call(Report::TestCall { vps, occasion, job: Some(job), call }).await;
+        }
+    }
+}
+
+/// Makes the calls that follow a failover, a rollback or a failed call.
+pub(crate) struct TestCallTask {
+    engines: Arc<EngineHost>,
+    /// When each server was last tried for each task, by the monotonic clock. The log lacks a call
+    /// that could not be made, and a retry that has failed as before.
+    tried: BTreeMap<(VpsId, Option<JobId>), Duration>,
+}
+
+impl TestCallTask {
+    pub(crate) fn new(engines: &Arc<EngineHost>) -> Self {
+        Self { engines: Arc::clone(engines), tried: BTreeMap::new() }
+    }
+}
+
+impl BackgroundTask for TestCallTask {
+    const NAME: &'static str = "test_calls";
+
+    async fn run_once(&mut self) -> TaskOutcome {
+        let engines = &self.engines;
+        let now = engines.host.clocks.now();
+        self.tried.retain(|_, at| now.monotonic.saturating_sub(*at) < TEST_CALL_RETRY);
+        let mut calls = Vec::new();
+        {
+            let compute = &engines.host.views().compute;
+            for vps in compute.servers().filter(|vps| vps.place.host == engines.local_host_id()) {
+                let Some((occasion, job)) = compute.due_test_call(vps, now.wall) else { continue };
+                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(vps.id, job)) {
+                    self.tried.insert((vps.id, job), now.monotonic);
+                    let should_work = job.is_some() && compute.test_calls(vps.id).has_worked;
+                    calls.push(engines.call_and_report(vps.id, occasion, job, should_work));
+                }
+            }
+        }
+        let pause = if calls.is_empty() { LOOK_INTERVAL } else { Duration::ZERO };
+        join_all(calls).await;
+        TaskOutcome::ok(Next::After(pause))
+    }
+}
