@@ -32,6 +32,10 @@ impl Compute {
     /// Gives a restored server the latest rules of its original. Those of an old backup would open
     /// a port again that was closed since, perhaps after a break-in.
     pub(super) fn keep_latest_ports(&self, profile: &mut VpsSpec, point: &Point) {
+        #[cfg(bug = "restore_opens_ports")]
+        if log_format::planted::is_on("restore_opens_ports") {
+            return profile.set(VpsOption::Ports(InboundPorts::OPEN.clone()));
+        }
         let present = self.vps(point.vps).map(|vps| &vps.profile);
         let copies = self.points_of(point.vps).iter();
         let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
