@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Password;
 
-/// Where and as whom a test call is made.
+/// The port and the account of a test call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TestCallOrder {

@@ -28,7 +28,7 @@ pub(super) fn offer_g711(audio: SocketAddr) -> String {
     describe(audio).replace("RTP/AVP 0", "RTP/AVP 0 8") + "a=rtpmap:8 PCMA/8000\r\n"
 }
 
-/// The stream that an answer accepts; `None` if it has none, or names an address that no phone reaches.
+/// The stream that an answer accepts; `None` without one, or if no phone reaches its address.
 pub(super) fn g711_stream(answer: &str) -> Option<Stream> {
     let addresses =
         answer.lines().filter_map(|line| line.strip_prefix("c=")?.rsplit(' ').next()?.parse().ok());

@@ -41,7 +41,7 @@ const REGISTRATION_SECONDS: u32 = 60;
 /// More than a packet of 120 ms has.
 const MAX_AUDIO_BYTES: usize = 1_500;
 
-/// Who calls whom. The caller has checked that the texts can stand in a header.
+/// The two ends of a call. Its texts must be fit to stand in a header.
 pub struct Caller<'a> {
     /// The caller's own address.
     pub from: IpAddr,
