@@ -86,7 +86,9 @@ impl Watch {
             *self = Self::default();
         }
         // What its former host has handed over is no answer of this run.
-        self.answered_at.take_if(|at| self.run.is_none() && length.is_some_and(|length| *at + length < now));
+        for answer in [&mut self.answered_at, &mut self.served_at] {
+            answer.take_if(|at| self.run.is_none() && length.is_some_and(|length| *at + length < now));
+        }
         self.run = length.map(|length| (length, now));
         has_ended
     }
@@ -379,6 +381,9 @@ mod tests {
         watch.served(seconds(3), seconds(10));
         watch.follow_run(Some(seconds(1)), seconds(12));
         assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
+        assert!(watch.ask_if_due(true, seconds(12)));
+        watch.replied(Reply::Nearby);
+        assert!(!watch.is_answering(seconds(12)));
     }
 
     #[test]
