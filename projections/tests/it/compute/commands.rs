@@ -91,13 +91,13 @@ fn reports() -> Vec<Report> {
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
         Report::PublicAddresses(Vec::new(), None),
         super::encryption::sending(TWO, Some(Lane::Odd)),
-        Report::TestCall {
-            vps: VPS,
-            occasion: TestCallOccasion::Update,
-            job: Some(JOB),
-            call: test_calls::REFUSED,
-        },
+        failed_test_call(),
     ]
+}
+
+fn failed_test_call() -> Report {
+    let occasion = TestCallOccasion::Update;
+    Report::TestCall { vps: VPS, occasion, job: Some(JOB), call: test_calls::REFUSED }
 }
 
 fn new_vps() -> NewVps {
