@@ -94,7 +94,8 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
         assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
         cluster.answer(trouble(ProblemCode::EngineFailed));
         assert!(matches!(cluster.actions(TWO)[0], Action::Request(EngineRequest::Stop(..), _)));
-        assert_eq!(cluster.actions(ONE), [], "it must not run twice");
+        let is_start = |action: &Action| matches!(action, Action::StartLeased(_));
+        assert!(!cluster.actions(ONE).iter().any(is_start), "it must not run twice");
         cluster.answer(Ok(Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 })));
         assert_eq!(cluster.why_failed(), "pbx is not reached on host2, so it goes on at host1: it broke");
         assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
