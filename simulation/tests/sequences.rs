@@ -75,16 +75,18 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
 #[test]
 fn hung_servers_fail_over_and_those_that_serve_stay() {
     let set_up = ["start_agents", "speak_sip", "connect_phones", "create", "set_defaults", "copy_now"];
+    let has = |verdict: &Verdict, words: &str| verdict.lines.iter().any(|line| line.contains(words));
+    let is_protected = |verdict: Verdict| has(&verdict, "Some(Automatic)") && has(&verdict, "replicate of");
+    let mut all = (1..60).map(|seed| in_order(&set_up, seed));
+    let set_up = all.find(|steps| is_protected(judge(steps))).expect("no server could fail over");
     for (kind, fault, fails_over) in [
         ("freeze_host", "all processes of", true),
         ("freeze_host", "all processes but the fence agent", true),
         ("freeze_host", "Palisade's processes", false),
         ("drop_probes", "drops the probes", false),
     ] {
-        let kinds = [set_up.as_slice(), &[kind]].concat();
-        let mut all = (1..60).map(|seed| judge(&in_order(&kinds, seed)));
-        let has = |verdict: &Verdict, words: &str| verdict.lines.iter().any(|line| line.contains(words));
-        let verdict = all.find(|own| has(own, "Some(Automatic)") && has(own, fault)).expect(fault);
+        let mut all = (1..20).map(|seed| judge(&[set_up.clone(), in_order(&[kind], seed)].concat()));
+        let verdict = all.find(|own| has(own, fault)).expect(fault);
         let lines = verdict.lines.join("\n");
         assert_eq!(verdict.findings, [].into(), "{lines}");
         assert_eq!(has(&verdict, "takeover of") || has(&verdict, "move of"), fails_over, "{lines}");

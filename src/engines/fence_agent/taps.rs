@@ -47,7 +47,7 @@ fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
     format!("not ether multicast and not ether src {probe_mac} and (({routed}){tagged})")
 }
 
-/// A promiscuous bridge shows what it forwards, after its VLANs and its spanning tree have passed it.
+/// A promiscuous bridge shows the frames that its VLANs and its spanning tree have passed.
 fn open(bridge: &str, filter: &str) -> Result<Capture<Active>, pcap::Error> {
     let wanted = Capture::from_device(bridge)?.promisc(true).immediate_mode(true).snaplen(FRAME_BYTES);
     let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;

@@ -27,8 +27,8 @@ const MAX_ADDRESSES: usize = 16;
 const FRAME_BYTES: i32 = 64;
 const BUFFER_BYTES: i32 = 4 << 10;
 
-/// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the kernel
-/// also advertises each IPv6 address, even if the MAC address is unchanged.
+/// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the
+/// kernel also advertises each IPv6 address, even if the MAC address is unchanged.
 pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
     let mut senders = Vec::new();
     for (name, mac) in cards {

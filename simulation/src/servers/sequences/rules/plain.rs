@@ -19,7 +19,7 @@ use crate::servers::sequences::{Check, Excuse};
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
 /// How long hosts need a majority to test the way of their claims, and to arm a server.
 const ARMS_WITHIN: Duration = Duration::from_secs(15);
-/// How long a new agent whose probes are dropped takes to judge its uplink, and the log to learn that.
+/// How long a new agent whose probes are dropped takes to tell the log that its uplink works.
 const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 
 /// What the judge knows of the hosts' paths to the phones.
