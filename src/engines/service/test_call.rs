@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
 use engine_protocol::{ECHO_NUMBER, EchoAccount, NicConfig, Password, RunConfig, TestCallOrder};
-use log_format::event::{Problem, TestCall};
+use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
 use log_format::ids::VpsId;
 use traffic::test_call::{Caller, call};
 
-use super::Service;
+use super::{Service, guest};
 use crate::context::CallContext;
 use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
 use crate::lxc::attach::RunningContainer;
+use crate::network::netlink;
+use crate::network::sip::way::Way;
 use crate::problem::{IoContext, failed, missing};
 use crate::records::held;
 
@@ -36,22 +38,35 @@ impl Service {
     ) -> Result<TestCall, Problem> {
         let account = order.account.map_or_else(|| self.account_of_template(vps), Ok)?;
         let way = self.way_to(vps, card).map_err(|problem| failed(problem.detail))?;
-        let caller = Caller {
-            from: way.from,
-            server: SocketAddr::new(way.to, order.port),
-            account: &account.name,
-            password: &account.password.0,
-            echo_number: &account.echo_number,
-        };
         {
             let mut running = held(&self.test_calls.0);
             if MAX_CALLS <= running.len() || !running.insert(vps) {
                 return Err(failed("another test call is in progress; try again in half a minute"));
             }
         }
-        let made = way.enter(|| call(&caller));
+        let call_by = |way: &Way| call_echo(way, order.port, &account);
+        let made = match self.way_without_gateway(vps, card) {
+            Some(inside) => call_by(&inside),
+            None => call_by(&way).and_then(|first| {
+                // The guest may have looked for its gateway only now.
+                let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
+                let inside = self.way_without_gateway(vps, card).filter(|_| is_unanswered);
+                inside.as_ref().map_or(Ok(first), call_by)
+            }),
+        };
         held(&self.test_calls.0).remove(&vps);
-        made?.doing("make the test call")
+        made
+    }
+
+    /// The way from a container to its own address, if it asks for its gateway in vain. It can then
+    /// answer nothing outside its subnet, which is right where all phones are inside.
+    fn way_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<Way> {
+        let main =
+            guest(&self.places.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
+        let address = card.address.addr();
+        let way = Way { network: Arc::new(main.pidfd), from: address, to: address };
+        let unanswered = way.enter(netlink::unanswered_neighbours).ok()?.ok()?;
+        unanswered.contains(&card.gateway).then_some(way)
     }
 
     /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
@@ -86,4 +101,15 @@ impl Service {
             echo_number: ECHO_NUMBER.to_owned(),
         })
     }
+}
+
+fn call_echo(way: &Way, port: u16, account: &EchoAccount) -> Result<TestCall, Problem> {
+    let caller = Caller {
+        from: way.from,
+        server: SocketAddr::new(way.to, port),
+        account: &account.name,
+        password: &account.password.0,
+        echo_number: &account.echo_number,
+    };
+    way.enter(|| call(&caller))?.doing("make the test call")
 }

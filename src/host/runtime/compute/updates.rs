@@ -136,7 +136,7 @@ impl EngineHost {
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.ask(update.vps, update.ask.clone()).await;
-            let drops_strangers = reply.is_only_nearby();
+            let drops_strangers = reply == Reply::Nearby;
             let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {

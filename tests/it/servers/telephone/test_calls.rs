@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use serde_json::{Value, json};
-use traffic::namespaces::Place::{Host1, Host2, Host3};
+use traffic::namespaces::Place::{Host1, Host2, Host3, Office};
 
 use super::{Lab, PBX, wait};
 use crate::support::{output_of, wait_for};
@@ -24,6 +24,13 @@ fn lab_with(test: &str, template: &str) -> Option<Lab> {
     lab.run(&format!("server add pbx --template {template} --address {PBX} --host host1"));
     wait("it answers", || lab.vps("pbx")["service"]["state"] == "answering");
     Some(lab)
+}
+
+/// Without a gateway, a server cannot answer outside its subnet, and is called from its own address.
+fn add_gateway(lab: &Lab) {
+    let mut ip = lab.cluster.network.run_in(Office, "/usr/sbin/ip");
+    output_of(ip.args(["address", "add", "10.77.0.1/24", "dev", "eth0"]));
+    shell(lab, "ip neighbour flush all");
 }
 
 fn shell(lab: &Lab, script: &str) -> String {
@@ -94,6 +101,8 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
     let test = "an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back";
     let Some(lab) = lab_with(test, "asterisk") else { return };
     assert_the_call_works_and_counts_nowhere(&lab);
+    add_gateway(&lab);
+    assert_the_call_works_and_counts_nowhere(&lab);
     let harmless = update(&lab, "systemctl restart asterisk");
     assert!(harmless.contains("1 of 1"), "{harmless}");
     wait_for_call(&lab, "last", "update");
@@ -120,6 +129,7 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
 fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk() {
     let test = "asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk";
     let Some(mut lab) = lab_with(test, "asterisk") else { return };
+    add_gateway(&lab);
     let route =
         "printf '[phones](+)\\nexten => _0X.,1,Dial(Local/600@phones/n)\\n' >>/etc/asterisk/extensions.conf";
     shell(&lab, &format!("{route}; systemctl reload asterisk"));
@@ -136,6 +146,8 @@ fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trun
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn kamailio_is_called_and_spares_its_trunk() {
     let Some(lab) = lab_with("kamailio_is_called_and_spares_its_trunk", "kamailio") else { return };
+    assert_the_call_works_and_counts_nowhere(&lab);
+    add_gateway(&lab);
     assert_the_call_works_and_counts_nowhere(&lab);
     let route = r#"s/if ($\([rt]\)U == ECHO_NUMBER)/if ($\1U == ECHO_NUMBER || $\1U == "0301234")/"#;
     shell(&lab, &format!("sed -i '{route}' /etc/kamailio/kamailio.cfg; systemctl restart kamailio"));
