@@ -194,7 +194,7 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     assert_has(trial["error"].as_str().unwrap(), &["add it to outside.allow"]);
     assert_eq!(trial["dialogue"], json!([]));
     wait_until("the audit log tells refused test mails from accepted ones", || {
-        let audit = script.ask(&cluster, "GET /audit?limit=100", &serde_json::Value::Null).unwrap();
+        let audit = script.ask(&cluster, "GET /audit?per=100", &serde_json::Value::Null).unwrap();
         let tests =
             audit["items"].as_array().unwrap().iter().filter(|own| own["path"] == "/api/v1/mail/test");
         let outcomes = Vec::from_iter(tests.map(|own| own["result"].as_str().unwrap()));
