@@ -213,7 +213,8 @@ class Trial:
             os.kill(process, signal.SIGSTOP)
         self.freeze_serve()
         self.freeze_engines()
-        wait("the servers answer on another host", self.have_moved, pause=0.05)
+        # Without the requests from the gateway, the leases would end by themselves.
+        wait("the servers answer on another host", lambda: self.rack.all_answer() and self.have_moved(), pause=0.05)
         for process in registrars:
             os.kill(process, signal.SIGCONT)
 
