@@ -79,28 +79,30 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
 #[test]
 fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     let Some(lab) = Lab::start("a_move_turns_back_from_a_host") else { return };
-    let add_gateway = |place| ip(&lab, place, "address add 10.88.0.1/24 dev br1");
     for place in [Host1, Host2] {
         ip(&lab, place, "link add br1 up type bridge");
+        ip(&lab, place, "address add 10.88.0.1/24 dev br1");
     }
-    add_gateway(Host1);
     lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
     lab.run("vps create pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
-    let answers_on = |host: &str| {
+    wait_until("it answers", || lab.vps("pbx1")["service"]["state"] == "answering");
+    let runs_on = |host: &str| {
         let server = lab.vps("pbx1");
-        server["service"]["state"] == "answering" && server["host"]["name"] == host
+        server["state"] == "running" && server["host"]["name"] == host
     };
-    wait_until("it answers", || answers_on("host1"));
 
+    // From its next start on, its answers to strangers get lost.
+    let script = "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
+    fs::write(lab.file("pbx1", "etc/services.d/registrar"), script).unwrap();
     let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2 --now");
     assert!(code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"), "{said}");
-    assert!(said.contains("its gateway does not answer it"), "{said}");
-    wait_until("it answers at its source", || answers_on("host1"));
+    assert!(said.contains("it answers no SIP from outside its subnet"), "{said}");
+    wait_until("it runs at its source", || runs_on("host1"));
 
+    // Now it has dropped strangers before the move, too.
     lab.settle();
-    add_gateway(Host2);
     lab.run("vps move pbx1 --to host2 --now");
-    wait_until("it answers at its target", || answers_on("host2"));
+    wait_until("it runs at its target", || runs_on("host2"));
 }
 
 #[test]
