@@ -208,6 +208,8 @@ class Trial:
 
     def freeze_host(self) -> None:
         """Until the failover. Its kernel answers ARP for the servers all the time."""
+        # The standbys of a server that has just arrived must have asked it by SIP.
+        time.sleep(2)
         registrars = self.source.processes("registrar")
         for process in [*self.source.service("fence-agent"), *registrars]:
             os.kill(process, signal.SIGSTOP)

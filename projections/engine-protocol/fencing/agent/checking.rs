@@ -16,6 +16,8 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
 const ROUND_LASTS: Duration = Duration::from_secs(5);
 /// The time between the beginnings of two rounds, for all servers together.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// Rounds may run so far ahead of that, which a sensor still takes for monitoring.
+const BURST: Duration = Duration::from_secs(10);
 /// The pause between two rounds for a server that answers.
 const QUIET_PAUSE: Duration = Duration::from_secs(300);
 /// The first pauses for a server that is new, does not answer, or is in doubt. The second round
@@ -126,13 +128,15 @@ impl Checking {
 
     /// Begins a round that is due. The kernel may have to ask for the server's address first.
     pub(super) fn ask(&mut self, now: Duration) -> Option<Act> {
-        if now < self.next_round {
+        if now + BURST < self.next_round {
             return None;
         }
         let due = self.checks.values_mut().filter(|check| check.is_due(now));
-        let check = due.max_by_key(|check| (check.is_pursued(), check.ended.is_some()))?;
+        // New servers go first during a burst. Afterwards the second rounds must keep up with them.
+        let prefers_new = self.next_round + ROUND_INTERVAL <= now + BURST;
+        let check = due.max_by_key(|check| (check.is_pursued(), check.ended.is_none() == prefers_new))?;
         check.round = Some(Round { began: now, asked_at: now });
-        self.next_round = now + ROUND_INTERVAL;
+        self.next_round = self.next_round.max(now) + ROUND_INTERVAL;
         Some(Act::AskSip(check.target.clone()))
     }
 

@@ -217,6 +217,26 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
 }
 
 #[test]
+fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_does() {
+    let target = |number| SipTarget {
+        vps: VpsId::new([number; 16]),
+        holder: HostId::new(1),
+        network: "lan".to_owned(),
+        address: SocketAddr::new(address(number), 5060),
+    };
+    let mut lan = Lan::new(&Orders { sip_targets: (10..110).map(target).collect(), ..orders(2, None) });
+    let pbx = |act: &Act| matches!(act, Act::AskSip(_)).then_some(Frame::Loop).or_else(|| router(act));
+    let requests = |lan: &Lan| lan.sent.iter().filter(|(_, act)| matches!(act, Act::AskSip(_))).count();
+    let is_asked = |lan: &Lan, number| lan.sent.iter().any(|(_, act)| *act == Act::AskSip(target(number)));
+    let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
+    lan.pass(3, pbx);
+    assert!(8 <= servers(&lan));
+    lan.pass(97, pbx);
+    assert!(requests(&lan) <= 100 + 16);
+    assert!(2 * servers(&lan) <= requests(&lan) + 16);
+}
+
+#[test]
 fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves() {
     let pbx = |act: &Act| matches!(act, Act::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
     let serving_port = |act: &Act| {
