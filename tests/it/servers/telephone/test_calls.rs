@@ -66,7 +66,8 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
         ["set-up time", "audio to the server", "MOS"].iter().all(|row| printed.contains(row)),
         "{printed}"
     );
-    let call: Value = serde_json::from_str(&lab.run("server test-call pbx --format json")).unwrap();
+    let shown = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
+    let call: Value = serde_json::from_str(&shown).unwrap();
     assert!(90 <= call["packets_echoed"].as_u64().unwrap() && call["mos"].is_f64(), "{call}");
     assert_eq!(json!([lab.items("/vps/pbx/phones"), lab.items("/calls?vps=pbx")]), json!([[], []]));
 }
@@ -136,6 +137,8 @@ fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trun
     assert_only_other_accounts_reach_a_trunk(&lab, "asterisk", "0301234");
 
     lab.wait_until_it_is_safe("pbx");
+    // The first copy was made during the boot, so nothing waits for that one to answer.
+    lab.run("server copy pbx");
     lab.run("server drill pbx --on host2");
     wait_for_call(&lab, "last_of_copy", "restore_test");
     lab.cut_power(Host1);
