@@ -26,7 +26,7 @@ fn lab_with(test: &str, template: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// Without a gateway, a server cannot answer outside its subnet, and is called from its own address.
+/// Without a gateway, a server is called from its own address.
 fn add_gateway(lab: &Lab) {
     let mut ip = lab.cluster.network.run_in(Office, "/usr/sbin/ip");
     output_of(ip.args(["address", "add", "10.77.0.1/24", "dev", "eth0"]));
@@ -69,7 +69,7 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
     let shown = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
     let call: Value = serde_json::from_str(&shown).unwrap();
     assert!(90 <= call["packets_echoed"].as_u64().unwrap() && call["mos"].is_f64(), "{call}");
-    assert_eq!(json!([lab.items("/vps/pbx/phones"), lab.items("/calls?vps=pbx")]), json!([[], []]));
+    assert_eq!(json!([lab.rows("server phones pbx"), lab.rows("server calls pbx")]), json!([[], []]));
 }
 
 /// Gives the server an account as another PBX gets one, and returns what its first call prints.
