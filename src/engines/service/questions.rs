@@ -226,13 +226,13 @@ fn target_without_port(process: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u
 }
 
 /// The way from a container to its own address, which passes neither its routes nor its port.
-fn way_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> Way {
+pub(super) fn way_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> Way {
     let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
     Way { network: Arc::clone(process), from: address, to: address }
 }
 
 /// Whether a container has asked for the MAC address of a card's gateway, and has had no answer.
-fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
+pub(super) fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
     let unanswered = way_inside(process, Some(card)).enter(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&card.gateway)))
 }

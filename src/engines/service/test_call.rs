@@ -11,11 +11,11 @@ use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
 use log_format::ids::VpsId;
 use traffic::test_call::{Caller, call};
 
+use super::questions::{misses_gateway, way_inside};
 use super::{Service, guest};
 use crate::context::CallContext;
 use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
 use crate::lxc::attach::RunningContainer;
-use crate::network::netlink;
 use crate::network::sip::way::Way;
 use crate::problem::{IoContext, failed, missing};
 use crate::records::held;
@@ -63,10 +63,8 @@ impl Service {
     fn way_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<Way> {
         let main =
             guest(&self.places.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
-        let address = card.address.addr();
-        let way = Way { network: Arc::new(main.pidfd), from: address, to: address };
-        let unanswered = way.enter(netlink::unanswered_neighbours).ok()?.ok()?;
-        unanswered.contains(&card.gateway).then_some(way)
+        let process = Arc::new(main.pidfd);
+        misses_gateway(&process, card).then(|| way_inside(&process, Some(card)))
     }
 
     /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
