@@ -124,6 +124,8 @@ impl Service {
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
                 if mender.is_due(Losses::of(init.id(), &given).unwrap_or_default()) {
                     network_losses::restore(place, guest);
+                    // Only now can it answer from outside.
+                    alive_at = None;
                 }
             }
             if let Some(ask) = ask.as_ref().filter(|_| best != Reply::Answered) {

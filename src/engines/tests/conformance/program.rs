@@ -27,7 +27,9 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     if has("registrar") {
         let socket = UdpSocket::bind("0.0.0.0:5060")?;
         loop {
-            socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", socket.recv_from(&mut [0; 8])?.1)?;
+            let (_, asker) = socket.recv_from(&mut [0; 8])?;
+            // Like a real PBX, it lives on if it has no route to the asker.
+            let _may_lack_a_route = socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", asker);
         }
     }
     let lifetime = if has("--until-idle") { Lifetime::UntilIdle } else { Lifetime::Endless };
