@@ -104,6 +104,8 @@ impl Container {
             let mut outcome = Ok(());
             for card in &cards {
                 for address in card.addresses.iter().filter(|own| losses.addresses.contains(&own.addr())) {
+                    let _only_a_duplicate_is_there =
+                        ip(&format!("address delete {address} dev {}", card.name));
                     outcome = outcome.and(add_address(&card.name, *address));
                 }
                 for gateway in card.gateways.iter().filter(|own| losses.lacks_route_via(**own)) {

@@ -124,9 +124,18 @@ fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
             None => found.extend(leaf.filter(|_| line == "/32 host LOCAL")),
         }
     }
-    let v6 = v6.lines().filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok());
+    let usable = v6.lines().filter(|line| !is_duplicate(line));
+    let v6 = usable.filter_map(|line| u128::from_str_radix(line.get(..32)?, 16).ok());
     found.extend(v6.map(|bits| IpAddr::from(Ipv6Addr::from(bits))));
     found
+}
+
+/// Whether the kernel has given an address up for good, since a neighbour answered for it at the
+/// start. A router's proxy does that after a move. The fifth column of `if_inet6` has the flags.
+fn is_duplicate(line: &str) -> bool {
+    const IFA_F_DADFAILED: u32 = 0x08;
+    let flags = line.split_whitespace().nth(4).and_then(|flags| u32::from_str_radix(flags, 16).ok());
+    flags.is_some_and(|flags| flags & IFA_F_DADFAILED != 0)
 }
 
 /// The eighth column of `route` is the mask.
@@ -156,6 +165,13 @@ mod tests {
     fn only_local_routes_are_addresses() {
         let found = local_addresses(TRIE, "20010db8000000000000000000000007 02 40 00 80     eth0\n");
         assert_eq!(Vec::from_iter(found.iter().map(IpAddr::to_string)), ["10.0.0.7", "2001:db8::7"]);
+    }
+
+    #[test]
+    fn an_address_that_was_found_to_be_a_duplicate_is_lost_and_one_under_test_is_not() {
+        let found =
+            |flags| local_addresses("", &format!("20010db8000000000000000000000007 02 40 00 {flags} eth0"));
+        assert_eq!([found("c0").len(), found("c8").len()], [1, 0]);
     }
 
     #[test]
