@@ -91,8 +91,25 @@ fn a_container_gets_cards_addresses_and_a_limit_at_its_start_and_while_it_runs()
     assert_eq!((seen(&host).as_str(), quota(&host)), ("", None));
     host.ok(change(&first, None));
     wait_until("a server without a card gets some", || host.reaches("10.8.0.1"));
+    // A busy kernel keeps a container's network for seconds after its end.
+    let _lingering = fs::File::open(format!("/proc/{}/ns/net", host.init(1))).unwrap();
     host.stop(1, 0);
-    wait_until("all ports go with it", || !host.run("ip -oneline link").contains("veth"));
+    assert!(!host.run("ip -oneline link").contains("veth"), "all ports go with it");
+}
+
+#[test]
+fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "fd09::1")], None)));
+    wait_until("the server answers", || host.reaches("fd09::1"));
+    host.run("ip address add fd09::1/128 dev br9 nodad");
+    host.shell(1, "ip address del fd09::1/64 dev eth0; ip address add fd09::1/64 dev eth0");
+    let flags = || host.shell(1, "awk '/^fd09/ {print $5}' /proc/net/if_inet6");
+    wait_until("the address is there, and exempt from the test for duplicates", || flags().trim() == "82");
+    host.run("ip address delete fd09::1/128 dev br9");
+    wait_until("the server answers again", || host.reaches("fd09::1"));
 }
 
 #[test]
