@@ -25,6 +25,8 @@ const BURST: usize = 20;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long a machine's stand-in waits for the MAC addresses of its neighbours.
 const LINGER: Duration = Duration::from_millis(300);
+/// As `wake.sh` names it.
+pub(crate) const STAND_IN_CARD: &str = "wake";
 const HOP_LIMIT: u8 = 64;
 const WINDOW: u16 = 1_024;
 
@@ -36,12 +38,22 @@ pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<()
     inside(process, || send(packets))
 }
 
-/// Sends from a network namespace that stands in for a guest, with its address and MAC address.
-pub(crate) fn from_port(
+/// Sends in the name of a machine.
+pub(crate) fn from_port(port: &str, card: (&NicConfig, Mac), packets: &[Packet]) -> Result<(), Problem> {
+    as_guest(port, card, || {
+        let sent = send(packets);
+        thread::sleep(LINGER);
+        sent
+    })
+}
+
+/// Works in a network namespace that stands in for a guest, with its address and MAC address. Its
+/// interface is [`STAND_IN_CARD`].
+pub(crate) fn as_guest<T: Send>(
     port: &str,
     (card, mac): (&NicConfig, Mac),
-    packets: &[Packet],
-) -> Result<(), Problem> {
+    work: impl FnOnce() -> Result<T, Problem> + Send,
+) -> Result<T, Problem> {
     let link = format!("wake{:08x}", getrandom::u32().map_err(failed)?);
     let script = |step: &str| {
         let mut command = program::command("sh");
@@ -58,9 +70,9 @@ pub(crate) fn from_port(
         program::run(&mut command, &CallContext::default()).map(drop)
     };
     inside(&new_namespace()?.into(), || {
-        let sent = script("connect").and_then(|()| send(packets));
-        thread::sleep(LINGER);
-        sent.and(script("disconnect"))
+        let outcome = script("connect").and_then(|()| work());
+        let disconnected = script("disconnect");
+        outcome.and_then(|value| disconnected.map(|()| value))
     })
 }
 

@@ -22,13 +22,13 @@ use rustix::io::retry_on_intr;
 pub(super) use self::links::PrivateLinks;
 pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
-use super::{Service, spawn_background};
+use super::{Service, guest, spawn_background};
 use crate::engine::{Guest, InstanceDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::network::sip::round::{self, Answer, Leg, Target};
 use crate::network::sip::way::Way;
-use crate::network::{self, netlink};
+use crate::network::{self, netlink, ports, wake};
 use crate::problem::{IoContext, missing};
 use crate::process::wait_for;
 use crate::records::held;
@@ -75,7 +75,8 @@ impl Service {
                 }
                 (EngineKind::Lxc, Ask::Command(line)) => self.ask_by_command((vps, run), line, slot),
                 (EngineKind::Lxc, Ask::Gateway(card)) => self.ask_gateway(run, card, slot),
-                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_) | Ask::Gateway(_)) => {}
+                (EngineKind::Qemu, Ask::Gateway(card)) => self.ask_gateway_of_machine(vps, card, slot),
+                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => {}
             }
         }
         let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
@@ -134,8 +135,26 @@ impl Service {
     fn ask_gateway(self: &Arc<Self>, run: &LiveRun, card: NicConfig, (number, replies): (usize, Replies)) {
         let way = way_inside(&run.pidfd, Some(&card));
         let _stays_unknown = spawn_background(self, move |_| {
-            let reply = way.enter(|| resolve_gateway(&card)).unwrap_or(Reply::Unknown);
+            let reply = way.enter(|| resolve_gateway(&card, &card.card_name())).unwrap_or(Reply::Unknown);
             let _too_late = replies.send((number, reply.into()));
+        });
+    }
+
+    /// A machine remembers its gateway through a live move, so a stand-in asks in its name.
+    fn ask_gateway_of_machine(
+        self: &Arc<Self>,
+        vps: VpsId,
+        card: NicConfig,
+        (number, replies): (usize, Replies),
+    ) {
+        let _stays_unknown = spawn_background(self, move |service| {
+            let place = service.places.of(vps);
+            // A machine gets a new MAC address only at its next start.
+            let mac = guest(&place).and_then(|guest| guest.state().mac).unwrap_or(card.mac);
+            let port = ports::tap_name(&place.name, 0);
+            let reply =
+                wake::as_guest(&port, (&card, mac), || Ok(resolve_gateway(&card, wake::STAND_IN_CARD)));
+            let _too_late = replies.send((number, reply.unwrap_or(Reply::Unknown).into()));
         });
     }
 
@@ -238,9 +257,9 @@ pub(super) fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
 }
 
 /// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
-fn resolve_gateway(card: &NicConfig) -> Reply {
+fn resolve_gateway(card: &NicConfig, interface: &str) -> Reply {
     let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == card.gateway));
-    let resolve = format!("neighbour replace {} dev {} nud none use", card.gateway, card.card_name());
+    let resolve = format!("neighbour replace {} dev {interface} nud none use", card.gateway);
     if !is_known() && network::ip(&resolve).is_err() {
         return Reply::Unknown;
     }

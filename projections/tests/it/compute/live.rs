@@ -116,6 +116,35 @@ fn a_cancelled_move_ends_as_its_target_says() {
 }
 
 #[test]
+fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_source() {
+    let arrived = || {
+        let (mut cluster, vps) = with_machine();
+        cluster.report(ONE, Report::SipAnswered(vps, 5060));
+        cluster.grant(ComputeCommand::MoveLive(vps, TWO));
+        cluster.work_until(Some(Step::CheckService));
+        cluster.answer(Ok(Output::Reached));
+        cluster.answer(Ok(Output::Arrived(30)));
+        cluster.work_until(Some(Step::AwaitService));
+        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
+        cluster
+    };
+    let mut reached = arrived();
+    reached.answer(Ok(Output::Done));
+    assert_eq!((reached.vps("vm").place.host, reached.job().end.unwrap().1.name()), (TWO, "completed"));
+
+    let mut cluster = arrived();
+    cluster.answer(Err(Problem::new(ProblemCode::EngineFailed, "its gateway does not answer it")));
+    assert_eq!(cluster.job().step(), Some(Step::StopAtTarget));
+    assert_eq!(cluster.vps("vm").place.host, TWO, "it must not run twice");
+    cluster.answer(Ok(Output::Done));
+    assert!(cluster.why_failed().starts_with("vm is not reached on host2, so it goes on at host1"));
+    assert_eq!(cluster.vps("vm").place.host, ONE);
+    assert!(cluster.job().epoch < cluster.vps("vm").epoch, "only a later epoch continues the machine");
+    let left = Vec::from_iter(cluster.state().leftovers().map(|(left, _)| (left.place.host, left.remains)));
+    assert!(matches!(left[..], [(TWO, LeftoverKind::Diverged(..))]), "{left:?}");
+}
+
+#[test]
 fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
     let (mut cluster, vps) = migrating();
     cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone")));

@@ -2,11 +2,12 @@
 
 use std::fs;
 
-use engine_protocol::{EngineRequest, NicConfig, RunConfig};
+use engine_protocol::{Ask, EngineRequest, NicConfig, Reply, RunConfig};
 use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
 
 use crate::host::{Host, fence, image, mac, make, make_template, need_root, running, wait_until};
 use crate::machines::empty_disk;
+use crate::questions::ask;
 
 /// Card 0 is on br9, card 1 on br8, and so on. The gateways end in 254 and fe.
 fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
@@ -146,6 +147,15 @@ fn a_machine_gets_its_cards_and_processors_at_its_start() {
     assert!(host.running()[0].is_impaired);
     host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], None)));
     assert_eq!((["br9", "br8"].map(has_port), host.running()), ([true; 2], vec![running(1)]));
+    its_gateway_is_asked_for_in_its_name(&host);
     host.stop(1, 0);
     assert_eq!(["br9", "br8"].map(has_port), [false; 2]);
+}
+
+fn its_gateway_is_asked_for_in_its_name(host: &Host) {
+    let card = with(host, &[(0, "10.9.0.1")], None).card.unwrap();
+    let reply = || ask(host, &[(1, Ask::Gateway(card.clone()))])[0];
+    wait_until("the gateway answers", || reply() == Reply::Answered);
+    host.run("ip address delete 10.9.0.254/24 dev br9");
+    wait_until("the gateway is silent", || reply() == Reply::Silent);
 }

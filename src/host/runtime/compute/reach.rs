@@ -18,6 +18,8 @@ use crate::runtime::locks::lock;
 
 /// The pause between two questions. The phones are woken only after the last.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
+/// How long a machine may be silent after a live move. It need not boot.
+const LIVE_LIMIT: Duration = Duration::from_secs(45);
 
 /// What the log says of the server of a move.
 struct Moved {
@@ -25,6 +27,7 @@ struct Moved {
     addresses: Vec<IpAddr>,
     check: Ask,
     gateway: Option<Ask>,
+    is_live: bool,
     arrival: Arrival,
 }
 
@@ -35,12 +38,15 @@ impl EngineHost {
         let job = compute.job(job)?;
         let vps = compute.vps(job.vps()?).filter(|vps| vps.is_on)?;
         let answered_strangers = job.output_of(Step::CheckService) == Some(&Output::Reached);
+        let is_moved_by_hook = compute.is_moved_by_hook(vps);
+        let limit = if job.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { vps.boot_limit() };
         Some(Moved {
             vps: vps.id,
             addresses: vps.profile.addresses().map(|own| own.address).collect(),
             check: question_of(compute, vps, compute.required_check(vps)?)?,
             gateway: gateway_question(compute, vps),
-            arrival: Arrival::new(answered_strangers, vps.boot_limit(), compute.is_moved_by_hook(vps)),
+            is_live: job.is_live(),
+            arrival: Arrival::new(answered_strangers, limit, is_moved_by_hook),
         })
     }
 
@@ -74,8 +80,8 @@ impl EngineHost {
 
     async fn reach_of(&self, moved: &Moved) -> Reach {
         let reply = self.ask(moved.vps, Some(moved.check.clone())).await;
-        // An answer to SIP from outside has needed the gateway already.
-        let is_proven = reply == Reply::Answered && matches!(moved.check, Ask::Sip { .. });
+        // An answer to SIP from outside has needed the gateway, unless the guest remembers it.
+        let is_proven = reply == Reply::Answered && matches!(moved.check, Ask::Sip { .. }) && !moved.is_live;
         if !is_proven && self.ask(moved.vps, moved.gateway.clone()).await == Reply::Silent {
             return Reach::NoGateway;
         }

@@ -2,13 +2,13 @@
 //! stands still for no entry of the log. The log only learns from the target how that has ended.
 //!
 //! ```text
-//! check ─ check hardware ─ migrate ──────────────────── arrived ─> the target owns it ─ start
-//!                             │ fails, is cancelled,       ^
-//!                             v or the target is silent    │
-//!                          check arrival ──────────────────┘
-//!                             │ not arrived, or the target's lease has ended
-//!                             v
-//!                          the source goes on
+//! check ─ check hardware ─ ask ─ migrate ────── arrived ─> start ─ wait until it is reached
+//!                 fails, is cancelled, │           ^                 │ is not
+//!              or the target is silent v           │                 v
+//!                                check arrival ────┘              stop at the target
+//!                      not arrived, or │                             │
+//!         the target's lease has ended v                             │
+//!                                the source goes on <────────────────┘
 //! ```
 
 use engine_protocol::FailureSentence;
@@ -23,11 +23,20 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
-const FIRST_STEPS: [Step; 3] = [Step::CheckTarget, Step::CheckHardware, Step::Migrate];
+/// The steps until the machine has arrived. `is_asked`: the move finds out whether phones reach it.
+fn first_steps(is_asked: bool) -> Vec<Step> {
+    let mut steps = vec![Step::CheckTarget, Step::CheckHardware];
+    steps.extend(is_asked.then_some(Step::CheckService));
+    steps.push(Step::Migrate);
+    steps
+}
 
 /// The steps after the machine has arrived.
-fn last_steps(keeps_volume: bool) -> impl Iterator<Item = Step> {
-    keeps_volume.then_some(Step::Detach).into_iter().chain([Step::Start])
+fn last_steps(keeps_volume: bool, is_asked: bool) -> Vec<Step> {
+    let mut steps = Vec::from_iter(keeps_volume.then_some(Step::Detach));
+    steps.push(Step::Start);
+    steps.extend(is_asked.then_some(Step::AwaitService));
+    steps
 }
 
 impl Job {
@@ -95,7 +104,9 @@ impl Rules<'_> {
         events.retain(
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::JobPlanned(_))),
         );
-        let steps = FIRST_STEPS.into_iter().chain(last_steps(self.compute.is_shared(&vps.place))).collect();
+        let is_asked = self.compute.is_asked_around_move(vps);
+        let mut steps = first_steps(is_asked);
+        steps.extend(last_steps(self.compute.is_shared(&vps.place), is_asked));
         events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         Ok(events)
     }
@@ -195,10 +206,7 @@ impl Rules<'_> {
 
 fn check_arrival(job: &Job, also_done: &[Step], cause: Problem) -> Event {
     let done = job.done.iter().map(|done| done.step).chain(also_done.iter().copied());
-    JobPlanned {
-        job: job.id,
-        steps: done.chain([Step::CheckArrival]).chain(last_steps(job.keeps_volume())).collect(),
-        cause: Some(cause),
-    }
-    .into()
+    let is_asked = job.steps().contains(&Step::AwaitService);
+    let steps = done.chain([Step::CheckArrival]).chain(last_steps(job.keeps_volume(), is_asked)).collect();
+    JobPlanned { job: job.id, steps, cause: Some(cause) }.into()
 }

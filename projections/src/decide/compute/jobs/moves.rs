@@ -128,9 +128,9 @@ impl Rules<'_> {
     /// rolls back only if the engine itself refused the start, or the server is not reached. After
     /// any other failure the target may be unable to stop it, and it would run twice.
     pub(super) fn after_failed_start(&self, job: &Job, problem: Problem) -> Vec<Event> {
-        let may_turn_back = job.step() == Some(Step::Start)
+        let may_turn_back = (job.step() == Some(Step::Start) && !job.is_live())
             || (job.step() == Some(Step::AwaitService) && self.silent_since(job.at.host).is_none());
-        if !may_turn_back || job.is_live() || is_transient(problem.code) {
+        if !may_turn_back || is_transient(problem.code) {
             return self.end(job, JobOutcome::Completed);
         }
         let steps = job.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();

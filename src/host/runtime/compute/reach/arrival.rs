@@ -47,7 +47,8 @@ impl Arrival {
         let has_lasted = since + self.patience <= waited || self.boot_limit + self.patience <= waited;
         let (lack, is_over) = match reach {
             Reach::Outside => return Some(Ok(())),
-            Reach::Nearby if has_served || !self.answered_strangers => return Some(Ok(())),
+            Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),
+            Reach::Nearby if !self.answered_strangers => return Some(Ok(())),
             // No guess turns a move back.
             Reach::Unknown => return has_lasted.then_some(Ok(())),
             Reach::Nearby => ("it answers no SIP from outside its subnet", has_lasted),
@@ -55,7 +56,7 @@ impl Arrival {
             Reach::Ended => ("it no longer runs", has_lasted),
             Reach::Silent => ("it fails its check", self.boot_limit <= waited),
         };
-        is_over.then(|| Err(format!("{} s after its start, {lack}", waited.as_secs())))
+        is_over.then(|| Err(format!("{} s after its arrival, {lack}", waited.as_secs())))
     }
 }
 
@@ -77,17 +78,18 @@ mod tests {
         assert_eq!(after_boot(Unknown), Ok(70));
         assert_eq!(
             after_boot(Nearby),
-            fails("70 s after its start, it answers no SIP from outside its subnet")
+            fails("70 s after its arrival, it answers no SIP from outside its subnet")
         );
-        assert_eq!(after_boot(NoGateway), fails("70 s after its start, its gateway does not answer it"));
-        assert_eq!(after_boot(Ended), fails("70 s after its start, it no longer runs"));
-        assert_eq!(after_boot(Silent), fails("120 s after its start, it fails its check"));
+        assert_eq!(after_boot(NoGateway), fails("70 s after its arrival, its gateway does not answer it"));
+        assert_eq!(after_boot(Ended), fails("70 s after its arrival, it no longer runs"));
+        assert_eq!(after_boot(Silent), fails("120 s after its arrival, it fails its check"));
     }
 
     #[test]
     fn a_server_may_drop_strangers_if_it_did_before_or_answers_its_phones() {
         assert_eq!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)), Ok(0));
         assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, 9 <= second)), Ok(9));
+        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Silent, 9 <= second)), Ok(9));
         assert!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (NoGateway, true)).is_err());
     }
 
@@ -98,7 +100,7 @@ mod tests {
         assert!(verdict(Arrival::new(true, BOOT_LIMIT, false), late).is_err());
         let changing = |second| (if second % 2 == 0 { NoGateway } else { Nearby }, false);
         let ended = verdict(Arrival::new(true, BOOT_LIMIT, false), changing);
-        assert_eq!(ended, fails("140 s after its start, its gateway does not answer it"));
+        assert_eq!(ended, fails("140 s after its arrival, its gateway does not answer it"));
     }
 
     /// The second at which the move is done, or why it turns back.
