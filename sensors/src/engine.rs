@@ -408,6 +408,9 @@ impl Engine {
             Packet::Tcp(segment) => self.segment(&segment, seen, findings),
             Packet::Fragment(fragment) => {
                 self.statistics.fragments += 1;
+                if fragment.offset == 0 && self.statistics.reassembled == 0 && !seen.is_tunnelled {
+                    self.first_fragment(&fragment);
+                }
                 if let Some(whole) = self.fragments.add(&fragment, seen.now) {
                     self.statistics.reassembled += 1;
                     let (packet, tunnel) = packet::decode_whole(&whole);
@@ -458,6 +461,9 @@ impl Engine {
             return self.cover_segment(segment, seen);
         }
         self.statistics.tcp_segments += 1;
+        if segment.is_closing() && ports.has(destination_port) && !seen.is_tunnelled {
+            self.protected.hang_up(segment.path(), source_port, seen.now);
+        }
         // The stream reader returns whole messages only.
         let seen = Seen { is_cut: false, ..seen };
         self.streams.add(segment);

@@ -17,6 +17,8 @@ use crate::tunnel::{self, Tunnel};
 const MAX_TAGS: usize = 8;
 /// Maximum number of IPv6 extension headers. RFC 8200 lists at most seven.
 const MAX_EXTENSION_HEADERS: usize = 8;
+/// The number of UDP in an IP header.
+pub(crate) const UDP: u8 = 17;
 
 /// The content of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -322,7 +324,6 @@ fn read_ipv6_payload(mut next: u8, addresses: (IpAddr, IpAddr), mut bytes: &[u8]
 #[inline]
 fn read_transport(protocol: u8, addresses: (IpAddr, IpAddr), bytes: &[u8]) -> Option<Carried<'_>> {
     const TCP: u8 = 6;
-    const UDP: u8 = 17;
     const ICMP: u8 = 1;
     const ICMPV6: u8 = 58;
     match protocol {

@@ -27,6 +27,8 @@ from wire import Line
 STRANGER_BUDGET, STANDING_BUDGET, MOST_GUESSES = 12, 60, 80
 # One guess for each account with an unknown nonce looks like an office that starts with old nonces.
 CROWD_BUDGET = 32
+# Registrations of many accounts look like a gateway whose first lines are dead.
+GATEWAY_BUDGET = 2 * STRANGER_BUDGET
 # The first digit tells Kamailio how to refuse.
 TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
 IN_USE, REHEARSED = 20, 21
@@ -73,6 +75,8 @@ class Guesses:
         budget = STRANGER_BUDGET if group == "none" else STANDING_BUDGET
         if group == "none" and form["targets"] == "many" and form["nonce"] in ("made-up", "from-other-address"):
             budget, outcome.group = CROWD_BUDGET, "none, many accounts with unknown nonces"
+        elif group == "none" and form["targets"] == "many" and form["method"] in ("REGISTER", "mixed"):
+            budget, outcome.group = GATEWAY_BUDGET, "none, registrations of many accounts"
         guesser = Guesser(case, system, (case.address(), case.address(1)), self.host.drops)
         with contextlib.closing(guesser):
             if not await self.gain_standing(guesser):

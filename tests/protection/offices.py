@@ -26,7 +26,7 @@ from equipment import Phone
 from forgeries import SETTLING
 from forms import Case, Outcome
 from guesser import UNANSWERED
-from guesses import MOST_GUESSES, STANDING_BUDGET, STRANGER_BUDGET
+from guesses import GATEWAY_BUDGET, MOST_GUESSES, STANDING_BUDGET, STRANGER_BUDGET
 from host import Host
 from lab import JUDGE, LONG, SECOND_SYSTEM, SYSTEM, Lab, SetupError, within
 from office import Office, accounts_needed, connections_needed, home_of
@@ -169,7 +169,8 @@ class Offices:
         form = office.form
         if form["guesser"] == "none":
             return ""
-        budget = STANDING_BUDGET if form["guesser-at"] == "home" else STRANGER_BUDGET
+        elsewhere = GATEWAY_BUDGET if form["targets"] == "20" else STRANGER_BUDGET
+        budget = STANDING_BUDGET if form["guesser-at"] == "home" else elsewhere
         system, port = office.system(form["guesser-at"]), None
         answered, silences, began = 0, 0, time.monotonic()
         while answered < MOST_GUESSES and silences < (3 if form["guesser"] == "new-ports" else 1):

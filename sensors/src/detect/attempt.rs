@@ -179,7 +179,7 @@ pub(crate) enum Strength {
 }
 
 /// Why a rejection may not have been about the password. The sender chooses most of these, so none
-/// of them excuses a guess: they only delay the verdict on a crowd, or spare a working account.
+/// of them excuses a guess: they only delay the verdict, or spare a working account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Doubt {
     None,
@@ -189,6 +189,8 @@ pub(crate) enum Doubt {
     OtherRealm,
     /// The response may be about the called number, or about a nonce that was used up.
     Call,
+    /// The same, and the source's earlier strikes look like the barred calls of one person.
+    Barred,
     /// The victim has answered with an error or not at all, so it may be out of order.
     Unsaid,
 }

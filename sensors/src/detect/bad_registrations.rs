@@ -9,7 +9,8 @@ use std::net::IpAddr;
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
-use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, TOGETHER, Triggered, Weighing};
+use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, Triggered, Weighing};
+use super::crowds::TOGETHER;
 use super::deltas::{Deltas, Rejection};
 use super::meter::Sliding;
 use super::office::Port;
@@ -144,8 +145,8 @@ impl BadRegistrations {
         if facts.is_known || !is_new || outcome.waits || weighing.are_lines(Span::Minute) {
             return Some(outcome);
         }
-        let is_doubtful =
-            strike.doubt == Doubt::Unsaid || (strike.doubt != Doubt::None && !strike.is_repeated);
+        let is_doubtful = matches!(strike.doubt, Doubt::Unsaid | Doubt::Barred)
+            || (strike.doubt != Doubt::None && !strike.is_repeated());
         let strength = if is_doubtful { Strength::Weak } else { strike.strength };
         if self.is_shared {
             self.deltas.push(Rejection { source, message: strike.message, strength }, victim, strike.at);

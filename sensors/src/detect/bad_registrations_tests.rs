@@ -9,6 +9,9 @@ const STRANGER: SourceFacts = SourceFacts {
     is_known: false,
     is_only_caller: false,
     is_from_sip_port: false,
+    is_registration: true,
+    is_system_new: false,
+    checks_old_nonces: false,
     neighbours: Neighbours { port: Port::Idle, accounts: 0, is_unsure: false },
     is_account_attacked: false,
     may_be_ours: false,
@@ -34,14 +37,14 @@ fn wrong(account: u64, milliseconds: u64) -> Strike {
         account: account as u32,
         users: account as u32,
         message: (account * 1_000_003 + milliseconds) as u32,
-        name: account as u16,
+        name: account as u32,
         port: 5060,
         strength: Strength::Proven,
         doubt: Doubt::None,
         is_connected: false,
         is_at_phone: false,
         is_in_use: false,
-        is_repeated: false,
+        earlier: 0,
     }
 }
 
@@ -206,10 +209,10 @@ fn the_strikes_of_a_source_with_standing_never_reach_the_leader() {
 fn the_first_failures_of_many_accounts_wait_within_a_bound() {
     let crowd = |doubt, accounts| {
         let strength = if doubt == Doubt::OldNonce { Strength::Unproven } else { Strength::Proven };
-        let strikes = (0..100).map(|number| Strike { doubt, strength, ..wrong(number % accounts, number) });
-        verdicts(STRANGER, strikes)[0].0
+        let strikes = (0..100).map(|turn| Strike { doubt, strength, ..wrong(turn % accounts, turn * 50) });
+        verdicts(SourceFacts { is_registration: doubt != Doubt::Call, ..STRANGER }, strikes)[0].0
     };
-    assert_eq!([4, 10, 100].map(|accounts| crowd(Doubt::None, accounts)), [10, 11, 11]);
+    assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Doubt::None, accounts)), [10, 11, 21, 21]);
     assert_eq!([1, 4, 11, 100].map(|accounts| crowd(Doubt::OldNonce, accounts)), [10, 10, 12, 30]);
     assert_eq!([4, 100].map(|accounts| crowd(Doubt::Call, accounts)), [10, 11]);
 }

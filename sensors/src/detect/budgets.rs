@@ -22,13 +22,11 @@ use crate::policy::Policy;
 
 /// Highest limit of the first rule.
 pub(super) const MAX_LIMIT: u32 = 1_000;
-/// So many first failures of different accounts may be those of phones that start together.
-const CROWD: usize = 5;
+/// Factor on the budget of a source with a proven address that cannot be told from a guesser yet.
+pub(super) const LENIENCE: u32 = 2;
 /// Past the shared budget, so many accounts may begin to fail at the port of a working phone,
 /// beside its second line.
 const FEW_NEW_LINES: usize = 7;
-/// Such phones may wait for a success with this many times the limit.
-pub(super) const TOGETHER: u32 = 3;
 /// The strikes of every port and line.
 pub(super) const ALL: (Option<u16>, Pace) = (None, Pace::Steady);
 
@@ -51,6 +49,12 @@ impl Limits {
             account_tries: policy.limits.account_tries.clamp(1, MAX_LIMIT),
             factor: policy.limits.protected_factor.clamp(1, MAX_LIMIT),
         }
+    }
+
+    /// Phones do not try one account after the other, so half as many accounts as strikes are
+    /// enough.
+    pub(super) fn accounts_of_hour(self) -> u32 {
+        self.hour.div_ceil(2).clamp(2, NAMES as u32)
     }
 
     pub(super) const fn rules(self) -> [(Rule, Span, u32); 3] {
@@ -77,6 +81,11 @@ pub(crate) struct SourceFacts {
     pub(crate) may_be_ours: bool,
     /// The strike came from a SIP port, as those of a gateway do.
     pub(crate) is_from_sip_port: bool,
+    pub(crate) is_registration: bool,
+    /// The sensor has seen no phone work at the victim yet.
+    pub(crate) is_system_new: bool,
+    /// The victim would have said so if only the nonce had been wrong.
+    pub(crate) checks_old_nonces: bool,
 }
 
 /// A rule that was triggered.
@@ -128,15 +137,18 @@ impl Weighing<'_> {
     fn weigh_stranger(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
         let Self { striker, strike, .. } = *self;
         let sum = striker.sum(ALL, span, strike.at);
-        // Phones do not try one account after the other, so half as many accounts are enough.
-        let names = limit.div_ceil(2).clamp(2, NAMES as u32);
+        let names = self.limits.accounts_of_hour();
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
         let (evidence, count) = (evidence(sum, limit)?, sum.all());
+        let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
         let (scope, most) = match self.are_lines(span) {
             true if strike.may_pass() => return None,
             true if striker.lines(span, strike.at).all(|line| line.port.is_some()) => {
                 (Scope::AddressPort(strike.port), Sanction::Permanent)
             }
+            // Lines with a connection for each try have no port to close, and the address may be
+            // that of an office whose phones are still to come.
+            true if is_lenient => return None,
             true => (striker.whole(), Sanction::SoftBlock),
             false if span == Span::Minute && (strike.doubt == Doubt::Unsaid || self.may_be_gateway()) => {
                 (striker.whole(), Sanction::SoftBlock)
@@ -148,8 +160,9 @@ impl Weighing<'_> {
 
     /// Whether the strikes are the first ones of many registrations at one SIP port.
     fn may_be_gateway(&self) -> bool {
-        let is_first_here =
-            |own: &Strike| !own.is_repeated && own.port == self.strike.port && own.doubt == Doubt::None;
+        let is_first_here = |strike: &Strike| {
+            !strike.is_repeated() && strike.port == self.strike.port && strike.doubt == Doubt::None
+        };
         self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }
 
@@ -163,14 +176,14 @@ impl Weighing<'_> {
     }
 
     fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
-        let Self { striker, strike, limits, facts } = *self;
+        let Self { striker, strike, facts, .. } = *self;
         let (Neighbours { port, is_unsure, .. }, is_minute) = (facts.neighbours, span == Span::Minute);
         // Forgotten lines count for the shared budget of a minute, and at ports where nothing works.
         let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, strike.at);
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);
         let counted = if is_idle { Pace::Steady } else { Pace::Guessing };
         let of_port = striker.sum((Some(strike.port), counted), span, strike.at);
-        let budget = if facts.is_only_caller { limit } else { limit.saturating_mul(limits.factor) };
+        let budget = self.shared_budget(limit);
         let pace = striker.pace(strike.account);
         let new_lines = striker.lines(Span::Minute, strike.at).filter(|line| line.pace != Pace::Steady);
         let is_crowded =
@@ -209,16 +222,9 @@ impl Weighing<'_> {
         })
     }
 
-    /// Whether the strikes may be those of phones that start together: the first of each of many
-    /// accounts. A stranger gets one password more than the limit that way.
-    pub(super) fn may_wait(&self, rule: Rule) -> bool {
-        let (limit, strikes) = (self.limits.minute as usize, self.striker.recent());
-        let (all, steps) =
-            (strikes.clone().count(), strikes.clone().filter(|strike| strike.is_step()).count());
-        rule == Rule::BadRegistrations
-            && strikes.clone().all(|strike| !strike.is_repeated)
-            && (CROWD..limit * TOGETHER as usize).contains(&all)
-            && (self.facts.is_known || all - steps <= limit)
+    /// The budget of all ports of a source with standing.
+    pub(super) const fn shared_budget(&self, limit: u32) -> u32 {
+        if self.facts.is_only_caller { limit } else { limit.saturating_mul(self.limits.factor) }
     }
 }
 

@@ -5,6 +5,7 @@ use log_format::time::Timestamp;
 
 use super::Name;
 use super::meter::{Meter, Rate, seconds};
+use super::returns::{AFTER_ENDS, Returns};
 use super::strikes::{STEADY_GAP, STEADY_TRIES};
 
 /// Seconds for which a success counts.
@@ -21,8 +22,8 @@ const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
 /// The lower half of an IPv6 address, or 0, and a port.
 pub(super) type Socket = (u64, u16);
 
-/// What works at a port.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// What works at a port, the least first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) enum Port {
     #[default]
     Idle,
@@ -51,6 +52,8 @@ pub(super) struct Phone {
     name: Name,
     /// Its last success, in seconds.
     at: u32,
+    /// When it ended its connection after that; 0 if it has not.
+    ended_at: u32,
     failures: Option<Box<Failures>>,
 }
 
@@ -67,6 +70,7 @@ struct Failures {
     closed_at: u32,
     /// When the last of the ports that it has replaced was closed.
     replaced_closed_at: u32,
+    returns: Returns,
 }
 
 #[derive(Default)]
@@ -160,6 +164,7 @@ impl Office {
             if kind != Kind::Told {
                 (known.name.login, known.kind) = (name.login, kind);
             }
+            known.ended_at = 0;
             known.failures.iter_mut().for_each(|failures| failures.own = Tries::default());
             return LASTS <= now.saturating_sub(std::mem::replace(&mut known.at, now));
         }
@@ -180,7 +185,10 @@ impl Office {
         if self.phones.is_empty() {
             self.phones.reserve_exact(1);
         }
-        self.phones.insert(place, Phone { host: socket.0, port: socket.1, kind, name, at: now, failures });
+        self.phones.insert(
+            place,
+            Phone { host: socket.0, port: socket.1, kind, name, at: now, ended_at: 0, failures },
+        );
         true
     }
 
@@ -230,6 +238,27 @@ impl Office {
     /// The first phone at any port whose own credentials these are.
     pub(super) fn with_login(&mut self, name: Name) -> Option<&mut Phone> {
         self.phones.iter_mut().find(|known| known.has_login(name))
+    }
+
+    /// Notes that the connection from this socket has ended.
+    pub(super) fn hang_up(&mut self, socket: Socket, now: u32) {
+        let first = self.phones.partition_point(|known| known.socket() < socket);
+        let there = self.phones.iter_mut().skip(first).take_while(|known| known.socket() == socket);
+        for phone in there.filter(|phone| phone.kind != Kind::Datagram && phone.ended_at == 0) {
+            phone.ended_at = now;
+        }
+    }
+
+    /// Notes that the credentials of a phone were refused at another port. Returns whether that is
+    /// within the ration of its [`Returns`].
+    pub(super) fn spares_return(&mut self, name: Name, now: Timestamp) -> bool {
+        let failures =
+            self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
+        let spared: u32 = failures.map(|failures| failures.returns.after_end).sum();
+        let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
+        let Some(phone) = of_login.max_by_key(|known| known.ended_at) else { return false };
+        let ended_at = Some(phone.ended_at).filter(|at| *at != 0 && spared < AFTER_ENDS);
+        phone.failures.get_or_insert_default().returns.spares(ended_at, now)
     }
 
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.

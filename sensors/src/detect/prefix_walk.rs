@@ -13,6 +13,8 @@ use crate::table::{Fill, Table};
 
 /// Digits at the end that stay the same, about the length of a national number.
 const SUFFIX: usize = 9;
+/// Digits of the shortest whole number. Extensions have fewer.
+const SHORTEST: usize = 8;
 /// Maximum number of digits with prefixes. E.164 allows fifteen without them.
 const LONGEST: usize = 32;
 /// Maximum number of pairs of source network and number.
@@ -182,6 +184,11 @@ fn hex(digit: u8) -> Option<u8> {
 /// `011`, with or without the PBX's own prefix before them.
 pub(crate) fn is_foreign(user: &[u8]) -> bool {
     country_called(user).is_some()
+}
+
+/// Whether a user part is a whole telephone number, in a form that carriers use.
+pub(crate) fn is_whole_number(user: &[u8]) -> bool {
+    Number::read(user).is_some_and(|number| SHORTEST <= number.length && number.is_usual())
 }
 
 /// The country code of an international number (ITU-T E.164). Countries that share +1 or +7 get

@@ -284,6 +284,25 @@ impl Protected {
         known.into_iter().for_each(|known| known.is_balancer = true);
     }
 
+    /// Notes that the source has ended its connection from this port.
+    #[inline(never)]
+    pub(crate) fn hang_up(&mut self, path: Path, port: u16, now: Timestamp) {
+        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) {
+            known.office.hang_up(socket(path.source, port), seconds(now));
+        }
+    }
+
+    /// As [`Office::spares_return`].
+    pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+        let known = self.table.get_mut(&self.pair(path.source, path.victim));
+        known.is_some_and(|known| known.office.spares_return(attempt.name, now))
+    }
+
+    /// Whether a phone or a trunk has been seen to work at a system.
+    pub(crate) fn has_system(&self, system: IpAddr) -> bool {
+        self.systems.get(&Subject::of_system(system, self.key)).is_some()
+    }
+
     /// Reports an address with other business here like a source that registered.
     pub(crate) fn report_address(&mut self, source: IpAddr) {
         if self.unreported.len() < MAX_UNREPORTED {

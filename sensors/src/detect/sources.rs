@@ -26,6 +26,8 @@ const CAPACITY: usize = 45_056;
 const USERS: usize = 16;
 /// Protected addresses held for each source, more than the default limit of an hour.
 const VICTIMS: usize = 8;
+/// Registrars that a phone tries in turn at most.
+const FALLBACKS: u8 = 6;
 /// Stands for the user where it does not matter.
 const ANY_USER: u32 = 0;
 /// Seconds for which the longest of these counts lasts.
@@ -135,6 +137,8 @@ pub(crate) struct Source {
     pub(crate) is_awaited: bool,
     /// One of its calls was answered, and it is no trunk yet.
     pub(crate) has_called: bool,
+    /// While it asked for many users in vain, it named another user agent than at first.
+    pub(crate) has_changed_agent: bool,
     /// Users that it asked for and that exist.
     found: u8,
     /// When something that may have been forged last counted against it, in seconds.
@@ -362,12 +366,41 @@ impl Source {
 
     /// Whether the source is monitoring. By REGISTER or in a burst, it asks for one user.
     pub(crate) fn monitoring(&self) -> Monitoring {
+        if self.seeks_registrar() {
+            let mut silent = self.victims.iter().filter(|victim| victim.name != 0 && !victim.is_heard);
+            let has_come_back = silent.all(|victim| victim.first < victim.last);
+            return if has_come_back { Monitoring::Yes } else { Monitoring::Perhaps };
+        }
         if self.has_other || (1 < self.open_users && (self.has_register || !self.probes.are_slow())) {
             return Monitoring::No;
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
         let silent = asked.clone().filter(|victim| !victim.is_heard).count();
         self.probes.judge((asked.count(), silent), !self.has_register)
+    }
+
+    /// Whether it may be a phone that tries a few registrars in turn, of which at most one has ever
+    /// responded. Such a phone asks each of them again, as monitoring does.
+    pub(crate) fn seeks_registrar(&self) -> bool {
+        let heard = self.victims.iter().filter(|victim| victim.is_heard).count();
+        self.has_register && self.open_victims <= FALLBACKS && heard <= 1
+    }
+
+    /// Whether at least so many users were refused, and a further one can be held.
+    pub(crate) fn has_room_after_refusals(&self, count: u32) -> bool {
+        let refused = self.users.iter().filter(|user| Step::Refused <= user.step).count();
+        (count as usize..USERS).contains(&refused)
+    }
+
+    /// Clears the request for this user if it was challenged. Returns whether it was.
+    pub(crate) fn take_challenge(&mut self, user: u32) -> bool {
+        let is_challenged = self
+            .user(user)
+            .is_some_and(|known| (Step::ChallengedOwn..=Step::ChallengedProven).contains(&known.step));
+        if is_challenged {
+            self.answer_challenge(user, None);
+        }
+        is_challenged
     }
 
     /// Whether it has long sent OPTIONS at a steady pace.

@@ -22,6 +22,8 @@ pub(super) const NAMES: usize = 32;
 const HOSTS: usize = 4;
 /// Mean gap of a forgotten line: 10 s for six tries a minute, less a little for network jitter.
 pub(super) const STEADY_GAP: Duration = Duration::from_millis(9_500);
+/// The shortest time after which a phone or a person tries again when a request was refused.
+pub(super) const RETRY_GAP: Duration = Duration::from_millis(1_500);
 /// How late a slow server or lost packets may make a line's first try, which shortens the gap to
 /// its second.
 const LATE_TRY: Duration = Duration::from_secs(2);
@@ -46,9 +48,12 @@ pub(super) struct Striker {
     /// At most [`LINES`], and one for all further accounts.
     lines: Vec<Line>,
     /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
-    names: Vec<u16>,
+    names: Vec<u32>,
     named_at: Timestamp,
     hosts: Vec<u64>,
+    /// When the strikes began that have followed each other within a minute, and their number.
+    run_since: Timestamp,
+    run: u32,
 }
 
 /// A rejected password. Its numbers are hashes, as in [`super::Attempt`].
@@ -59,7 +64,7 @@ pub(crate) struct Strike {
     pub(crate) users: u32,
     /// Of the request. It stays the same when the destination is translated.
     pub(crate) message: u32,
-    pub(crate) name: u16,
+    pub(crate) name: u32,
     pub(crate) port: u16,
     pub(crate) strength: Strength,
     pub(crate) doubt: Doubt,
@@ -69,8 +74,8 @@ pub(crate) struct Strike {
     pub(crate) is_at_phone: bool,
     /// Some source succeeded with the account lately.
     pub(crate) is_in_use: bool,
-    /// The account had another strike within the minute; set when the strike is added.
-    pub(crate) is_repeated: bool,
+    /// The other strikes of the account within the minute; set when the strike is added.
+    pub(crate) earlier: u8,
 }
 
 /// A source may have hundreds of them.
@@ -141,19 +146,24 @@ struct Gaps {
 }
 
 impl Strike {
+    pub(super) const fn is_repeated(&self) -> bool {
+        0 < self.earlier
+    }
+
     /// Whether it is what an honest phone gets on its way to a success.
     pub(super) const fn is_step(&self) -> bool {
-        matches!(self.doubt, Doubt::OldNonce | Doubt::OtherRealm) && !self.is_repeated
+        matches!(self.doubt, Doubt::OldNonce | Doubt::OtherRealm) && !self.is_repeated()
     }
 
     /// Whether a success may still follow it: it is such a step, or the response may be late.
     pub(super) fn may_pass(&self) -> bool {
-        self.is_step() || (self.doubt == Doubt::Unsaid && !self.is_repeated)
+        self.is_step() || (self.doubt == Doubt::Unsaid && !self.is_repeated())
     }
 
-    /// Its weight. An old nonce counts half while it may be such a step.
+    /// Its weight. An old nonce counts half while it may be such a step, and so does a barred call.
     fn weight(&self, may_be_step: bool) -> Sum {
         match self.strength {
+            Strength::Proven if self.doubt == Doubt::Barred => Sum { halves: 1, proven_halves: 1 },
             Strength::Proven => Sum { halves: 2, proven_halves: 2 },
             Strength::Unproven if !(may_be_step && self.is_step()) => Sum { halves: 2, proven_halves: 0 },
             Strength::Unproven | Strength::Weak => Sum { halves: 1, proven_halves: 0 },
@@ -191,6 +201,11 @@ impl Striker {
             .pop_front_if(|oldest| Span::Minute.length() <= strike.at.since(oldest.at))
             .is_some()
         {}
+        if self.strikes.is_empty() {
+            self.run_since = strike.at;
+            self.run = 0;
+        }
+        self.run = self.run.saturating_add(1);
         while room <= self.strikes.len() {
             let is_spare = |known: &Strike| !keeps_proven || known.strength != Strength::Proven;
             self.strikes.remove(self.strikes.iter().position(is_spare).unwrap_or(0))?;
@@ -201,7 +216,11 @@ impl Striker {
         }
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
         let step = |strike: &Strike| (strike.name, strike.doubt == Doubt::OtherRealm);
-        strike.is_repeated = self.strikes.iter().any(|known| step(known) == step(&strike));
+        let earlier = self.strikes.iter().filter(|known| step(known) == step(&strike)).count();
+        strike.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
+        if self.may_be_barred(&strike) {
+            strike.doubt = Doubt::Barred;
+        }
         let place = self.line_for(strike)?;
         let line = self.lines.get_mut(place)?;
         if line.last == Timestamp::ZERO {
@@ -217,6 +236,22 @@ impl Striker {
         self.strikes.push_back(strike);
         self.note_name(strike);
         Some(strike)
+    }
+
+    /// Whether a strike may be a barred call of an account that has not been seen to work: the only
+    /// account that fails is refused once more, at the pace of a person.
+    fn may_be_barred(&self, strike: &Strike) -> bool {
+        let is_paced =
+            |line: &Line| line.account == Some(strike.account) && RETRY_GAP <= strike.at.since(line.last);
+        strike.doubt == Doubt::Call
+            && strike.strength == Strength::Proven
+            && self.lines.iter().any(is_paced)
+            && self.strikes.iter().all(|known| known.account == strike.account)
+    }
+
+    /// When the strikes began that have followed each other within a minute, and their number.
+    pub(super) const fn run(&self) -> (Timestamp, u32) {
+        (self.run_since, self.run)
     }
 
     /// The place of the line that a strike counts for, new if need be. One that has been silent for an

@@ -1,5 +1,5 @@
 //! The bound for sources whose refused requests are excused one by one: a hundred different users
-//! that do not exist are an enumeration, also from a source with standing.
+//! that do not exist are an enumeration, also from a source with standing or a new trunk.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,6 +15,8 @@ const WITHIN: Duration = Duration::from_secs(3_600);
 /// About this many users set [`BITS`] of 128 bits.
 pub(crate) const USERS: u32 = 100;
 const BITS: u32 = 70;
+/// Countries in which a trunk has numbers. Toll fraud tries one country after the other.
+const COUNTRIES: usize = 3;
 /// Maximum number of pairs of source and victim.
 const CAPACITY: usize = 8_192;
 
@@ -26,6 +28,18 @@ struct Walk {
     /// The port of the last request, and how many in a row came from it.
     port: u16,
     row: u8,
+    /// The codes of the countries that it has called; 0 is a free place.
+    countries: [u32; COUNTRIES],
+}
+
+impl Walk {
+    /// Adds a user. Returns whether the bound is reached.
+    fn add(&mut self, user: u32) -> bool {
+        if let Some(word) = self.users.get_mut(user as usize / 64 % 2) {
+            *word |= 1 << (user % 64);
+        }
+        BITS <= self.users.iter().map(|word| word.count_ones()).sum()
+    }
 }
 
 /// A source that has reached the bound.
@@ -52,14 +66,36 @@ impl Walks {
         user: u32,
         now: Timestamp,
     ) -> Option<Walked> {
+        let walk = self.enter((source, victim), now)?;
+        let is_reached = walk.add(user);
+        (walk.row, walk.port) = (if walk.port == port { walk.row.saturating_add(1) } else { 1 }, port);
+        is_reached.then_some(Walked { keeps_port: BITS <= u32::from(walk.row) })
+    }
+
+    /// Notes that the victim told the source that a number does not exist, with its country if it
+    /// names one. Returns whether a trunk might still deliver such a call.
+    pub(crate) fn spares_call(
+        &mut self,
+        ends: (IpAddr, IpAddr),
+        (number, country): (u32, Option<u32>),
+        now: Timestamp,
+    ) -> bool {
+        let Some(walk) = self.enter(ends, now) else { return false };
+        if let Some(country) = country {
+            let Some(place) = walk.countries.iter_mut().find(|known| [0, country].contains(*known)) else {
+                return false;
+            };
+            *place = country;
+        }
+        !walk.add(number)
+    }
+
+    fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: Timestamp) -> Option<&mut Walk> {
         let walk = self.table.entry((Subject::of(source), Subject::of(victim)))?;
         if WITHIN <= now.since(walk.began) {
             *walk = Walk { began: now, ..Walk::default() };
         }
-        *walk.users.get_mut(user as usize / 64 % 2)? |= 1 << (user % 64);
-        (walk.row, walk.port) = (if walk.port == port { walk.row.saturating_add(1) } else { 1 }, port);
-        let bits: u32 = walk.users.iter().map(|word| word.count_ones()).sum();
-        (BITS <= bits).then_some(Walked { keeps_port: BITS <= u32::from(walk.row) })
+        Some(walk)
     }
 
     /// Forgets an unblocked source.

@@ -9,7 +9,7 @@ use super::strike::Rejected;
 use super::{Engine, Sighting, kind_of};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Inferred;
-use crate::detect::prefix_walk::is_foreign;
+use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
 use crate::detect::sources::Count;
 use crate::detect::{
     Answer, Attempt, Cover, CredentialState, Doubt, Judgement, Name, Realms, Strength, Subject, judge,
@@ -240,6 +240,9 @@ impl Engine {
         let Sighting { message, path, seen, .. } = *sighting;
         let asked = message.to().map(|to| to.user()).unwrap_or_default();
         let callee = self.callee(sighting, asked);
+        let is_misdialled = kind == AttackKind::Invite
+            && matches!(answer.status, 404 | 484 | 604)
+            && self.is_misdialled(sighting, (asked, callee.user));
         let limits = &self.setting.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
@@ -260,6 +263,7 @@ impl Engine {
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
+            _ if is_misdialled => return self.check_prefix_walk(sighting, (asked, false), findings),
             (403 | 404 | 604, AttackKind::Register)
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_own() =>
@@ -299,6 +303,18 @@ impl Engine {
         if has_enough_to_judge {
             self.judge_requests(sighting, kind, findings);
         }
+    }
+
+    /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
+    /// written as carriers do, and the source has not used up its ration of such calls.
+    #[cold]
+    fn is_misdialled(&mut self, sighting: &Sighting<'_, '_>, (asked, user): (&[u8], u32)) -> bool {
+        let Sighting { message, path, seen, .. } = *sighting;
+        let caller = message.from().map(|from| from.user()).unwrap_or_default();
+        is_whole_number(asked)
+            && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
+            && !self.protected.knows(path.source, path.victim, seen.now)
+            && self.walks.spares_call((path.source, path.victim), (user, country_called(asked)), seen.now)
     }
 
     /// The victim accepted a request without credentials, so the source has business there.

@@ -123,9 +123,26 @@ impl Engine {
         }
     }
 
-    /// Charges a source.
+    /// Charges a source, after a wait if it may be a gateway that starts.
     #[cold]
     pub(super) fn charge(
+        &mut self,
+        place: (Path, u16),
+        charge: Charge,
+        mut seen: Seen,
+        findings: &mut Vec<Finding>,
+    ) {
+        if charge.rule == Rule::Enumeration {
+            if self.may_be_removed_lines(place.0, &charge, seen) {
+                return self.await_success(place, charge, seen, findings);
+            }
+            seen = self.stop_waiting((place.0, Rule::Enumeration), seen);
+        }
+        self.charge_at_once(place, charge, seen, findings);
+    }
+
+    /// Charges a source as the rule's mode says.
+    pub(super) fn charge_at_once(
         &mut self,
         (path, source_port): (Path, u16),
         charge: Charge,
@@ -141,7 +158,10 @@ impl Engine {
             Mode::Enforce => {}
         }
         if charge.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &charge, seen) {
-            return self.note((path, source_port), (NoteKind::Monitoring, 0), (&charge, seen), findings);
+            if !self.sources.get(path.source).is_some_and(|source| source.seeks_registrar()) {
+                self.note((path, source_port), (NoteKind::Monitoring, 0), (&charge, seen), findings);
+            }
+            return;
         }
         self.convict((path, source_port), charge, seen, findings);
     }

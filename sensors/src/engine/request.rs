@@ -4,6 +4,7 @@ use log_format::event::{AttackKind, NoteKind, Rule, Sanction};
 use log_format::time::Timestamp;
 use sip::{Message, NameAddr, StartLine, Uri};
 
+use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
 use crate::detect::prefix_walk::is_foreign;
@@ -13,8 +14,9 @@ use crate::detect::tftp::TftpFinding;
 use crate::detect::user_agents::Claim;
 use crate::detect::visibility::VictimState;
 use crate::detect::{CredentialState, fingerprints, injection};
+use crate::fragments::Fragment;
 use crate::observation::Finding;
-use crate::packet::Datagram;
+use crate::packet::{Datagram, UDP};
 use crate::policy::{Limit, Limits, TFTP};
 use crate::proof::TagOrigin;
 use crate::transaction::Path;
@@ -125,6 +127,26 @@ impl Engine {
         }
     }
 
+    /// The first fragment of a packet, where the capture may lack all later ones: a filter by port
+    /// drops them. Credentials in it answer a challenge, although they cannot be judged.
+    #[cold]
+    pub(super) fn first_fragment(&mut self, fragment: &Fragment<'_>) {
+        let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else { return };
+        if fragment.protocol != UDP || !self.setting.sip.has(u16::from_be_bytes([*high, *low])) {
+            return;
+        }
+        let Ok(message) = &sip::parse(payload) else { return };
+        let asked = Parties::of(message).asked;
+        let user = self.sources.user_hash(asked);
+        if message.has_credentials()
+            && let Some(source) = self.sources.get(fragment.source)
+            && source.take_challenge(user)
+            && is_foreign(asked)
+        {
+            source.forgive(FOREIGN_CALL);
+        }
+    }
+
     /// Checks what a single message shows: user agent, format, decoys and injections.
     fn check_marks(
         &mut self,
@@ -217,6 +239,9 @@ impl Engine {
         }
         let needs_check = source.needs_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
+        if has_enough_to_judge && kind == AttackKind::Register {
+            source.has_changed_agent |= self.agents.id(message.user_agents.first()) != source.agent;
+        }
         if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
             self.protected.report_trunk(path.source, path.victim);
             self.protected.trunk_works((path.source, sighting.source_port), path.victim, seen.now);

@@ -30,7 +30,7 @@ pub(super) enum Consequence {
 impl Engine {
     /// Decides what follows from a charge.
     pub(super) fn consequence(
-        &self,
+        &mut self,
         (path, source_port): (Path, u16),
         charge: &Charge,
         seen: Seen,
@@ -47,12 +47,10 @@ impl Engine {
             return Consequence::Verdict(charge.scope);
         }
         let may_hurt = charge.most > Sanction::Shape;
-        // One forged packet is enough for a scanner's name, so a trunk cannot wait for its third call.
-        let is_callers_name = || {
-            charge.rule == Rule::BlockedUserAgent
-                && self.protected.callers.has_called(path.source, path.victim, seen.now)
-        };
-        if is_unproven && may_hurt && (self.has_business(path, seen) || is_callers_name()) {
+        if is_unproven
+            && may_hurt
+            && (self.has_business(path, seen) || self.may_frame_trunk(path, charge.rule, seen.now))
+        {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
         if self.is_partner(path, seen.now) || self.is_carriers_call(path, charge, seen.now) {
@@ -68,6 +66,22 @@ impl Engine {
         } else {
             Consequence::Verdict(Scope::AddressPort(source_port))
         }
+    }
+
+    /// Whether forged packets may have triggered this rule in the name of a new trunk. A few are
+    /// enough, so the trunk cannot wait for its third call.
+    fn may_frame_trunk(&mut self, path: Path, rule: Rule, now: Timestamp) -> bool {
+        let is_about_form = matches!(
+            rule,
+            Rule::BlockedUserAgent
+                | Rule::ToolFingerprint
+                | Rule::Decoy
+                | Rule::UriInjection
+                | Rule::Malformed
+        );
+        let checks_steadily =
+            self.sources.get(path.source).is_some_and(|source| source.is_steady() && !source.is_charged);
+        is_about_form && (checks_steadily || self.protected.callers.has_called(path.source, path.victim, now))
     }
 
     /// What works at a port of the source, and beside it.
@@ -205,8 +219,13 @@ impl Engine {
             return;
         };
         let mut charge = Charge::new(Rule::Enumeration, kind, is_proven, walks::USERS);
-        let is_shared = self.neighbours((path, source_port), seen).port == Port::Shared;
-        if walked.keeps_port && !is_shared {
+        let port = self.neighbours((path, source_port), seen).port;
+        let is_shared = port == Port::Shared;
+        // A blind forger does not know what the phone at this port calls itself.
+        let is_forged = !is_proven
+            && port != Port::Idle
+            && self.sources.get(path.source).is_some_and(|source| source.has_changed_agent);
+        if walked.keeps_port && !is_shared && !is_forged {
             charge.scope = Scope::AddressPort(source_port);
         } else if is_shared || (!is_proven && has_business) {
             charge.most = Sanction::Observe;

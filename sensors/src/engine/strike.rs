@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope, Text};
-use sip::Message;
+use sip::{Message, StartLine};
 
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
@@ -44,6 +44,19 @@ impl<'a, 'b> Rejected<'a, 'b> {
         (self.path, self.attempt.source_port)
     }
 
+    /// Whether the response is one that systems also give to a right password that they cannot use.
+    fn is_forbidden(&self) -> bool {
+        self.message.is_some_and(|message| matches!(message.start, StartLine::Response { status: 403, .. }))
+    }
+
+    /// Whether the response has a nonce in the form of Asterisk's, which begins with the time.
+    /// Asterisk answers a right password for an old nonce with `stale=true`.
+    fn is_by_asterisk(&self) -> bool {
+        let challenge = self.message.and_then(|message| message.all_challenges().next());
+        let start = challenge.and_then(|challenge| challenge.nonce.first_chunk::<11>());
+        matches!(start, Some([time @ .., b'/']) if time.iter().all(u8::is_ascii_digit))
+    }
+
     /// The address whose password was tried: To in a REGISTER, From in any other request.
     fn owner(&self) -> sip::Uri<'b> {
         let is_registration = self.attempt.kind == AttackKind::Register;
@@ -64,10 +77,13 @@ impl Engine {
     ) {
         let Rejected { path, seen, attempt, .. } = *rejected;
         let mut facts = self.facts(rejected);
+        let may_return =
+            facts.neighbours.port == Port::Idle && (doubt == Doubt::Unsaid || rejected.is_forbidden());
         match self.protected.excuse((path, facts.neighbours.port), (attempt, doubt), seen.now) {
             Some(Excuse::Slow { is_steady: true }) => return self.note_line(rejected, findings),
             Some(Excuse::NotThePassword | Excuse::Slow { is_steady: false }) => return,
             Some(Excuse::Perhaps) => strength = Strength::Weak,
+            None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
             // It may be a refused call of a phone that is missing from the list.
             None if facts.is_known && facts.neighbours.is_unsure && doubt != Doubt::None => {
                 strength = Strength::Weak
@@ -131,14 +147,14 @@ impl Engine {
             users: attempt.users,
             message: request.number(message.and_then(Message::cseq).map_or(0, |cseq| cseq.number)).finish()
                 as u32,
-            name: attempt.name.user as u16,
+            name: attempt.name.user,
             port: attempt.source_port,
             strength,
             doubt,
             is_connected: attempt.is_proven,
             is_at_phone: port != Port::Idle,
             is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
-            is_repeated: false,
+            earlier: 0,
         }
     }
 
@@ -184,9 +200,9 @@ impl Engine {
             charge.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
         if outcome.waits {
-            return self.await_success(place, (charge, facts.neighbours.accounts), seen, findings);
+            return self.await_success(place, charge, seen, findings);
         }
-        let seen = self.stop_waiting(path, seen);
+        let seen = self.stop_waiting((path, rule), seen);
         let mut others =
             Vec::from_iter(outcome.other_ports.iter().map(|port| SocketAddr::new(path.source, *port)));
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(place.1) {
@@ -215,6 +231,9 @@ impl Engine {
             neighbours,
             is_account_attacked: false,
             is_from_sip_port: self.setting.sip.has(attempt.source_port),
+            is_registration: attempt.kind == AttackKind::Register,
+            is_system_new: !self.protected.has_system(path.victim),
+            checks_old_nonces: rejected.is_by_asterisk(),
             may_be_ours: self.setting.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
                 && EXTENSION < rejected.owner().user.len()

@@ -5,18 +5,24 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use log_format::event::{AttackKind, Rule};
 use log_format::time::Timestamp;
 
 use super::charge::Charge;
 use super::{Engine, Seen};
 use crate::detect::probes::{COMES_BACK, Monitoring};
-use crate::detect::sources::GRACE;
+use crate::detect::protected::Neighbours;
 use crate::observation::Finding;
 use crate::table::Fill;
 use crate::transaction::Path;
 
 /// Charges that wait for each of the two. Further ones take effect at once.
 const MAX_WAITING: usize = 256;
+/// How long a success is awaited after the last failure. A gateway that starts its lines more
+/// slowly stays within the budget of a minute.
+const NEXT_LINE: Duration = Duration::from_secs(10);
+/// How long further failures prolong a wait.
+const LONGEST_START: Duration = Duration::from_secs(60);
 
 /// The waiting charges, each kind soonest first.
 #[derive(Default)]
@@ -30,8 +36,15 @@ struct Waiter {
     place: (Path, u16),
     charge: Charge,
     seen: Seen,
-    /// The accounts that worked from the source then.
-    accounts: u8,
+    /// What worked from the source then.
+    neighbours: Neighbours,
+}
+
+impl Waiter {
+    /// The rules for passwords share one wait.
+    fn is_about(&self, path: Path, rule: Rule) -> bool {
+        self.place.0 == path && (self.charge.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
+    }
 }
 
 impl Waiting {
@@ -54,28 +67,55 @@ impl Waiting {
 }
 
 impl Engine {
-    /// Charges the source unless another account works from there within the grace time.
+    /// Charges the source unless, soon after its last failure, another account works from its
+    /// address or its port.
     pub(super) fn await_success(
         &mut self,
         place: (Path, u16),
-        (charge, accounts): (Charge, u8),
+        charge: Charge,
         seen: Seen,
         findings: &mut Vec<Finding>,
     ) {
+        let neighbours = self.neighbours(place, seen);
+        let mut waiter = Waiter { due: seen.now.after(NEXT_LINE), place, charge, seen, neighbours };
         let waiting = &mut self.waiting.for_success;
-        if MAX_WAITING <= waiting.len() {
-            self.charge(place, charge, seen, findings);
-        } else if !waiting.iter().any(|waiter| waiter.place.0 == place.0) {
-            waiting.push_back(Waiter { due: seen.now.after(GRACE), place, charge, seen, accounts });
+        let position = waiting.iter().position(|earlier| earlier.is_about(place.0, waiter.charge.rule));
+        let earlier = position.and_then(|position| waiting.get(position));
+        if earlier.is_some_and(|earlier| LONGEST_START <= seen.now.since(earlier.seen.now)) {
+            return;
         }
+        if let Some(earlier) = position.and_then(|position| waiting.remove(position)) {
+            waiter.seen = earlier.seen;
+            waiter.neighbours.accounts = earlier.neighbours.accounts;
+            if earlier.place == place {
+                waiter.neighbours.port = earlier.neighbours.port;
+            }
+        }
+        if waiting.len() < MAX_WAITING {
+            waiting.push_back(waiter);
+        } else {
+            self.charge_at_once(place, waiter.charge, seen, findings);
+        }
+    }
+
+    /// Whether a charge of enumeration may be about the first lines of a gateway, which a system
+    /// refuses without asking for a password because they were removed.
+    pub(super) fn may_be_removed_lines(&mut self, path: Path, charge: &Charge, seen: Seen) -> bool {
+        charge.attack == AttackKind::Register
+            && charge.count < self.setting.policy.limits.users.count.saturating_mul(2)
+            && !self.has_business(path, seen)
+            && self
+                .sources
+                .get(path.source)
+                .is_some_and(|source| source.has_room_after_refusals(charge.count))
     }
 
     /// Ends the wait of a source that went on. Returns `seen` with the frame that reached the
     /// limit.
-    pub(super) fn stop_waiting(&mut self, path: Path, seen: Seen) -> Seen {
+    pub(super) fn stop_waiting(&mut self, (path, rule): (Path, Rule), seen: Seen) -> Seen {
         let waiting = &mut self.waiting.for_success;
         let waiter =
-            waiting.iter().position(|waiter| waiter.place.0 == path).and_then(|at| waiting.remove(at));
+            waiting.iter().position(|waiter| waiter.is_about(path, rule)).and_then(|at| waiting.remove(at));
         waiter.map_or(seen, |waiter| Seen { packet: waiter.seen.packet, ..seen })
     }
 
@@ -95,7 +135,7 @@ impl Engine {
                     place,
                     charge: charge.clone(),
                     seen,
-                    accounts: 0,
+                    neighbours: Neighbours::default(),
                 });
                 true
             }
@@ -107,14 +147,12 @@ impl Engine {
     #[cold]
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(waiter) = self.waiting.for_success.pop_front_if(|waiter| waiter.due <= due) {
-            let Waiter { place: (path, port), charge, seen, accounts, due: _ } = waiter;
-            if self.protected.neighbours(path, port, now).accounts <= accounts {
-                self.charge(
-                    (path, port),
-                    charge,
-                    Seen { now, at: seen.at.after(now.since(seen.now)), ..seen },
-                    findings,
-                );
+            let Waiter { place, charge, seen, neighbours: before, due: _ } = waiter;
+            let seen = Seen { now, at: seen.at.after(now.since(seen.now)), ..seen };
+            // The count of a large office's accounts no longer grows, but a new gateway's port fills.
+            let after = self.neighbours(place, seen);
+            if after.accounts <= before.accounts && after.port <= before.port {
+                self.charge_at_once(place, charge, seen, findings);
             }
         }
         while let Some(waiter) = self.waiting.for_return.pop_front_if(|waiter| waiter.due <= due) {

@@ -94,8 +94,8 @@ fn a_guess_without_a_response_counts_when_he_goes_on() {
         })
     };
     assert_eq!(["REGISTER", "INVITE", "OPTIONS"].map(|method| unanswered(method, 1, 0)), [11; 3]);
-    assert_eq!(unanswered("REGISTER", 100, 100), 12);
-    assert_eq!(unanswered("REGISTER", 100, 40), 33, "these wait for a second");
+    assert_eq!(unanswered("REGISTER", 100, 100), 22, "he looks like a gateway with dead lines");
+    assert_eq!(unanswered("REGISTER", 100, 40), 43, "these wait for a second");
     assert_eq!(unanswered("REGISTER", 100, 40_000), 16, "these count when they expire");
 }
 

@@ -107,7 +107,7 @@ fn first_failures_without_a_success_beside_them_are_charged_after_their_wait() {
     let mut wire = line();
     phones(10).for_each(|phone| phone.attempt(&mut wire, 401));
     assert_eq!(dropped(&wire), []);
-    wire.idle(Duration::from_secs(3));
+    wire.idle(Duration::from_secs(10));
     assert_eq!(dropped(&wire).len(), 1);
 }
 

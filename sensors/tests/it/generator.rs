@@ -6,7 +6,8 @@
 //! - `brute`, `enum`, and `options` sources with a tool's name: found at the latest with the packet
 //!   that makes the tenth bad registration (for `options`, the tenth OPTIONS) within a minute, by
 //!   any rule. A source with a tool's name is found at its first packet. A source with fewer than
-//!   ten may or may not be found. A 403 counts like a 401, since both reject credentials.
+//!   ten may or may not be found. A 403 counts like a 401, since both reject credentials. A
+//!   verdict that has waited for a success names the packet with which its wait began.
 //! - `slow` and `nine`: at most nine bad registrations a minute. The rule for ten a minute must not
 //!   find them. Rules with longer windows, and the rule for names, may.
 //! - `benignbad`, and every source that the truth does not name, such as phones and offices: no
@@ -94,6 +95,7 @@ fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
         number += 1;
         engine.frame(&frame(record, number), &mut findings);
     }
+    engine.end(&mut findings);
     assert_eq!(engine.statistics().sip_messages, MESSAGES);
     let mut verdicts: BTreeMap<IpAddr, Vec<Verdict>> = BTreeMap::new();
     for verdict in verdicts_of(findings) {

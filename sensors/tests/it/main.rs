@@ -45,6 +45,8 @@ mod pjsip;
 #[cfg(test)]
 mod playback;
 #[cfg(test)]
+mod rations;
+#[cfg(test)]
 mod rules;
 #[cfg(test)]
 mod servers;

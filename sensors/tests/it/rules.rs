@@ -241,7 +241,7 @@ fn a_guessed_password_does_not_clear_the_guesses_at_other_accounts() {
     wire.try_to_register(&phone(ATTACKER, 5062, "own"), PASSWORD, Registrar::Checks);
     assert_eq!(wire.verdicts, []);
     wire.try_to_register(&phone(ATTACKER, 5060, "victim9"), "wrong", Registrar::Checks);
-    wire.idle(Duration::from_secs(3));
+    wire.idle(Duration::from_secs(10));
     assert_eq!(wire.verdicts.len(), 1);
 }
 

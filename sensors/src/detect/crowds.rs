@@ -1,0 +1,97 @@
+//! Phones that start together: when the verdict on a used-up budget waits for a success.
+//!
+//! The first lines of a gateway may be dead, and a whole office may bring old nonces. Until a right
+//! password comes, that looks like a guesser who tries many accounts. So each account has a small
+//! ration, and the source a bound:
+//!
+//! | strikes | of one account in a minute | of the source |
+//! |---|---|---|
+//! | proven registrations | 2 | twice the limit |
+//! | steps to a success, such as an old nonce | 1 | three times the limit; more in one round trip |
+//! | others | 1 | the limit |
+
+use std::time::Duration;
+
+use log_format::event::Rule;
+
+use super::budgets::{ALL, LENIENCE, Weighing};
+use super::strikes::{NAMES, Pace, Span, Strike};
+use super::{Doubt, Strength};
+
+/// So many failures of different accounts may be those of phones that start together.
+const CROWD: usize = 5;
+/// Such phones may wait for a success with this many times the limit.
+pub(super) const TOGETHER: u32 = 3;
+/// The longest time from a challenge to a phone's answer, also over a satellite.
+const ROUND_TRIP: Duration = Duration::from_secs(1);
+/// Factor on the limit for the steps within that time. No drop could stop a guesser who sends as
+/// many at once.
+const AT_ONCE: u32 = 6;
+/// The same where the accounts are in use, or the sensor cannot know that yet.
+const OFFICE_AT_ONCE: u32 = 50;
+
+impl Weighing<'_> {
+    /// Whether the verdict of this rule should wait for a success.
+    pub(super) fn may_wait(&self, rule: Rule) -> bool {
+        let is_stranger = !self.facts.is_known;
+        // A gateway that starts its lines slowly reaches the accounts of an hour first.
+        let may_be_start = rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_stranger);
+        let count = self.striker.recent().count();
+        let is_few = count < (self.limits.minute * TOGETHER) as usize;
+        may_be_start
+            && CROWD <= count
+            && self.keeps_rations()
+            && (!is_stranger || self.has_few_failures())
+            && (self.is_at_once() || (is_few && self.keeps_longer_budgets()))
+    }
+
+    /// Whether no account has failed more often than a phone does at its start.
+    fn keeps_rations(&self) -> bool {
+        let mut strikes = self.striker.recent();
+        // Forgotten lines that are known as such lose their own ports, which needs no wait.
+        if !self.facts.is_registration || self.are_lines(Span::Minute) {
+            return strikes.all(|strike| !strike.is_repeated());
+        }
+        strikes.all(|strike| strike.earlier <= u8::from(strike.strength == Strength::Proven))
+    }
+
+    /// Whether a stranger's strikes, apart from steps to a success, are within their bound.
+    fn has_few_failures(&self) -> bool {
+        let limit = self.limits.minute as usize;
+        let failures = self.striker.recent().filter(|strike| !strike.is_step());
+        let is_unproven = |strike: &&Strike| strike.strength != Strength::Proven;
+        let factor = if self.facts.is_registration { LENIENCE as usize } else { 1 };
+        failures.clone().count() <= limit * factor && failures.filter(is_unproven).count() <= limit
+    }
+
+    /// Whether this is a step that came before the first phone could answer its challenge.
+    fn is_at_once(&self) -> bool {
+        let Self { strike, facts, .. } = *self;
+        let (since, count) = self.striker.run();
+        let factor = if strike.is_in_use || facts.is_system_new { OFFICE_AT_ONCE } else { AT_ONCE };
+        let is_wrong_password = strike.doubt == Doubt::OldNonce && facts.checks_old_nonces;
+        strike.is_step()
+            && !is_wrong_password
+            && strike.at.since(since) < ROUND_TRIP
+            && count <= self.limits.minute * factor
+    }
+
+    /// Whether the hour and the day allow a wait. Otherwise a guesser would wait for ever, with a
+    /// new account each time.
+    fn keeps_longer_budgets(&self) -> bool {
+        let Self { striker, strike, limits, facts } = *self;
+        let keeps = |(span, limit): (Span, u32)| {
+            let sum = |of| striker.sum(of, span, strike.at);
+            let doubled = limit.saturating_mul(LENIENCE);
+            if facts.is_known {
+                sum((Some(strike.port), Pace::Guessing)).proven() < doubled
+                    && sum((None, Pace::Slow)).proven() < self.shared_budget(limit)
+            } else {
+                sum(ALL).all() < doubled
+            }
+        };
+        let has_few_accounts =
+            facts.is_known || striker.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
+        has_few_accounts && [(Span::Hour, limits.hour), (Span::Day, limits.day)].into_iter().all(keeps)
+    }
+}

@@ -1,0 +1,396 @@
+//! Honest sources that cannot be told from an attacker at first, each beside an attacker who
+//! imitates it.
+
+use std::net::SocketAddrV4;
+use std::time::Duration;
+
+use log_format::event::{Rule, Sanction, Scope};
+use sensors::Policy;
+
+use crate::connections::{ACK, SYN, packet};
+use crate::pjsip::{Ask, WHO, ask, dropped, line};
+use crate::wire::{PBX, Wire, ipv4};
+
+const RESET: u8 = 0x04;
+/// An attacker who gets so far is not stopped.
+const NEVER: u16 = 1_000;
+
+/// The number of the turn after which something of the source is dropped.
+fn turns_until_drop(wire: &mut Wire, mut turn: impl FnMut(&mut Wire, u16)) -> u16 {
+    let is_last = |number: &u16| {
+        turn(wire, *number);
+        !dropped(wire).is_empty()
+    };
+    (1..NEVER).find(is_last).unwrap_or(NEVER)
+}
+
+/// Asserts that nothing of the source is dropped, neither later nor by the leader's sum.
+#[track_caller]
+fn assert_spared(wire: &mut Wire, case: &str) {
+    wire.idle(Duration::from_secs(15));
+    wire.end();
+    assert_eq!(dropped(wire), [], "{case}");
+    let strikes = wire.strikes(wire.now);
+    let halves: u32 = strikes.iter().map(|delta| 2 * delta.proven + delta.unproven).sum();
+    assert!(halves < 20, "{case}: {strikes:?}");
+}
+
+/// Starts the 48 lines of a gateway. Each of the first `dead` is refused `tries` times.
+fn start_gateway(wire: &mut Wire, port: u16, (dead, tries): (u16, u16), gap: Duration) {
+    for room in 0..48 {
+        let register = ask("REGISTER", port, 100 + room);
+        if room < dead {
+            (0..tries).for_each(|_| register.attempt(wire, 401));
+        } else {
+            register.attempt(wire, 200);
+        }
+        wire.idle(gap);
+    }
+}
+
+#[test]
+fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
+    for port in [5060, 31_007] {
+        for dead_lines in [(12, 1), (20, 1), (10, 2)] {
+            for millis in [0, 100, 1_000, 5_000] {
+                let mut wire = line();
+                start_gateway(&mut wire, port, dead_lines, Duration::from_millis(millis));
+                assert_spared(&mut wire, &format!("{port} {dead_lines:?} {millis}"));
+            }
+        }
+    }
+    let mut wire = line();
+    start_gateway(&mut wire, 5060, (20, 1), Duration::from_secs(8));
+    assert_eq!(dropped(&wire), [], "it reaches the accounts of an hour first");
+}
+
+#[test]
+fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not() {
+    let guesses = |method, accounts: u16, seconds| {
+        turns_until_drop(&mut line(), |wire, turn| {
+            ask(method, 5060, 100 + turn % accounts).attempt(wire, 401);
+            wire.idle(Duration::from_secs(seconds));
+        })
+    };
+    assert_eq!([1, 4, 10, NEVER].map(|accounts| guesses("REGISTER", accounts, 0)), [10, 10, 21, 21]);
+    assert_eq!(guesses("INVITE", NEVER, 0), 11);
+    for seconds in [3, 5, 8] {
+        assert!(guesses("REGISTER", NEVER, seconds) <= 30, "every {seconds} s");
+    }
+    assert_eq!(guesses("REGISTER", NEVER, 45), 15);
+}
+
+fn large_office() -> Wire {
+    let mut wire = line();
+    (0..30).for_each(|place| ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200));
+    wire
+}
+
+#[test]
+fn a_gateway_that_joins_a_large_office_keeps_its_port_and_a_guesser_there_does_not() {
+    let mut wire = large_office();
+    start_gateway(&mut wire, 5060, (24, 1), Duration::from_millis(100));
+    assert_spared(&mut wire, "the gateway");
+    let mut wire = large_office();
+    start_gateway(&mut wire, 5060, (48, 1), Duration::from_millis(100));
+    assert_eq!(dropped(&wire), [(Scope::PortAtSystem(5060), Sanction::Block)]);
+}
+
+#[test]
+fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_ones_work() {
+    let mut wire = line();
+    (0..15).for_each(|room| _ = ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404));
+    (15..48).for_each(|room| ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200));
+    assert_spared(&mut wire, "the gateway");
+    let walk = |wire: &mut Wire, user: u16| _ = ask("REGISTER", 5060, 100 + user).gets(wire, 404);
+    assert_eq!(turns_until_drop(&mut line(), walk), 16);
+    let mut wire = line();
+    (0..8).for_each(|user| walk(&mut wire, user));
+    wire.idle(Duration::from_secs(10));
+    assert_eq!(dropped(&wire), [(Scope::Address, Sanction::SoftBlock)], "he has stopped short");
+}
+
+fn with_old_nonce(wire: &mut Wire, place: u16) -> Ask {
+    ask("REGISTER", 3_000 + place, 100 + place).signed(wire, ("pbx", &format!("old{place}"), 7))
+}
+
+/// All phones renew with an old nonce before the first one answers its challenge.
+fn renew_at_once(wire: &mut Wire, phones: u16) {
+    let nonces = Vec::from_iter((0..phones).map(|place| with_old_nonce(wire, place).gets(wire, 401)));
+    for (place, nonce) in (0..).zip(nonces) {
+        ask("REGISTER", 3_000 + place, 100 + place).signed(wire, ("pbx", &nonce, 1)).gets(wire, 200);
+    }
+}
+
+#[test]
+fn an_office_may_bring_its_old_nonces_at_once() {
+    let mut wire = line();
+    renew_at_once(&mut wire, 60);
+    assert_spared(&mut wire, "accounts that the sensor has never seen");
+
+    let mut wire = Wire::new(Policy::default());
+    renew_at_once(&mut wire, 200);
+    assert_spared(&mut wire, "the sensor has just started");
+
+    let mut wire = line();
+    for place in 0..200 {
+        let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + place);
+        Ask { from, ..ask("REGISTER", 0, 100 + place) }.attempt(&mut wire, 200);
+    }
+    renew_at_once(&mut wire, 200);
+    assert_spared(&mut wire, "the office has a new address");
+}
+
+#[test]
+fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip() {
+    let guesses = |millis| {
+        turns_until_drop(&mut line(), |wire, turn| {
+            with_old_nonce(wire, turn).gets(wire, 401);
+            wire.wait(Duration::from_millis(millis));
+        })
+    };
+    assert_eq!([0, 50].map(guesses), [61, 30]);
+    let at_asterisk = turns_until_drop(&mut line(), |wire, turn| {
+        let guess = with_old_nonce(wire, turn);
+        let number = wire.fresh();
+        let challenge = format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
+        guess.request(wire, number);
+        wire.send(PBX, guess.from, &guess.text("SIP/2.0 401 Unauthorized", number, ("", &[challenge])));
+    });
+    assert_eq!(at_asterisk, 30, "Asterisk would have told an honest phone that its nonce is stale");
+}
+
+/// A phone's connection, with the next sequence number of each side.
+struct Connection {
+    register: Ask,
+    sent: u32,
+    received: u32,
+}
+
+impl Connection {
+    fn open(wire: &mut Wire, port: u16, user: u16) -> Self {
+        let mut connection = Self { register: ask("REGISTER", port, user), sent: 0, received: 0 };
+        connection.send(wire, SYN, b"");
+        connection.sent = 1;
+        connection.receive(wire, SYN | ACK, b"");
+        connection.received = 1;
+        connection
+    }
+
+    fn send(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
+        let ends = ((WHO, self.register.from.port()), (PBX.ip().octets(), PBX.port()));
+        wire.frame(&packet(ends, (self.sent, self.received), flags, bytes));
+        self.sent += u32::try_from(bytes.len()).unwrap();
+    }
+
+    fn receive(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
+        let ends = ((PBX.ip().octets(), PBX.port()), (WHO, self.register.from.port()));
+        wire.frame(&packet(ends, (self.received, self.sent), flags, bytes));
+        self.received += u32::try_from(bytes.len()).unwrap();
+    }
+
+    /// A challenge, credentials, and this response.
+    fn attempt(&mut self, wire: &mut Wire, status: u16) {
+        let nonce = format!("nonce-{}", wire.fresh());
+        let length = "Content-Length: 0".to_owned();
+        let plain = Ask { headers: vec![length.clone()], ..self.register.clone() };
+        let signed = plain.clone().signed(wire, ("pbx", &nonce, 1));
+        let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""), length];
+        for (request, status) in [(plain, 401), (signed, status)] {
+            let number = wire.fresh();
+            self.send(wire, ACK, &request.text("REGISTER sip:pbx SIP/2.0", number, ("", &request.headers)));
+            self.receive(
+                wire,
+                ACK,
+                &request.text(&format!("SIP/2.0 {status} Response"), number, ("", &challenge)),
+            );
+        }
+    }
+}
+
+/// A line with thirty browser phones, and their connections.
+fn call_centre() -> (Wire, Vec<Connection>) {
+    let mut wire = line();
+    let mut agents =
+        Vec::from_iter((0..30).map(|place| Connection::open(&mut wire, 3_000 + place, 100 + place)));
+    agents.iter_mut().for_each(|agent| agent.attempt(&mut wire, 200));
+    wire.idle(Duration::from_secs(30));
+    (wire, agents)
+}
+
+/// So many agents come back over new connections, and are refused for two minutes.
+fn come_back(wire: &mut Wire, agents: u16, (status, seconds): (u16, u64)) {
+    let mut agents =
+        Vec::from_iter((0..agents).map(|place| Connection::open(wire, 4_000 + place, 100 + place)));
+    for _ in 0..120 / seconds {
+        agents.iter_mut().for_each(|agent| agent.attempt(wire, status));
+        wire.idle(Duration::from_secs(seconds));
+    }
+    agents.iter_mut().for_each(|agent| agent.attempt(wire, 200));
+}
+
+#[test]
+fn browser_phones_that_reload_may_be_refused_while_their_old_contacts_stand() {
+    for refusals in [(403, 5), (403, 1), (503, 2)] {
+        let (mut wire, mut agents) = call_centre();
+        agents.iter_mut().for_each(|agent| agent.send(&mut wire, RESET | ACK, b""));
+        come_back(&mut wire, 30, refusals);
+        assert_spared(&mut wire, &format!("{refusals:?}"));
+    }
+    let (mut wire, _) = call_centre();
+    come_back(&mut wire, 7, (403, 5));
+    assert_spared(&mut wire, "the old connections have just vanished");
+}
+
+#[test]
+fn a_guesser_among_browser_phones_has_twice_the_budget_unless_a_colleague_has_just_left() {
+    let guesses = |accounts: u16, (status, millis), left_since: Option<u64>| {
+        let (mut wire, mut agents) = call_centre();
+        if let Some(seconds) = left_since {
+            agents.iter_mut().for_each(|agent| agent.send(&mut wire, RESET | ACK, b""));
+            wire.idle(Duration::from_secs(seconds));
+        }
+        turns_until_drop(&mut wire, |wire, turn| {
+            Connection::open(wire, 10_000 + turn, 100 + turn % accounts).attempt(wire, status);
+            wire.idle(Duration::from_millis(millis));
+        })
+    };
+    assert_eq!(guesses(1, (403, 100), None), 50, "a plain guesser");
+    assert_eq!(guesses(30, (401, 100), Some(0)), 50, "a challenge is about the password");
+    assert_eq!(guesses(30, (403, 100), None), 80);
+    assert_eq!(guesses(30, (403, 100), Some(60)), 80, "they have left too long ago");
+    let at_one_who_has_left = guesses(1, (403, 1_500), Some(0));
+    assert!((300..=600).contains(&at_one_who_has_left), "{at_one_who_has_left}");
+}
+
+#[test]
+fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
+    let try_again = |wire: &mut Wire, turn: u16| {
+        Connection::open(wire, 10_000 + turn, 880 + turn % 3).attempt(wire, 401);
+        wire.idle(Duration::from_secs(4));
+    };
+    let mut wire = line();
+    (0..45).for_each(|turn| try_again(&mut wire, turn));
+    ask("REGISTER", 3_000, 100).attempt(&mut wire, 200);
+    (45..300).for_each(|turn| try_again(&mut wire, turn));
+    assert_eq!(dropped(&wire).iter().find(|(scope, _)| scope.port().is_none()), None);
+    assert_eq!(turns_until_drop(&mut line(), try_again), 60, "no phone comes");
+}
+
+#[test]
+fn barred_calls_of_an_account_that_has_never_worked_count_half() {
+    let calls = |accounts: u16, millis| {
+        turns_until_drop(&mut line(), |wire, turn| {
+            let called = format!("0900123{turn:04}");
+            Ask { called, ..ask("INVITE", 7_000, 31 + turn % accounts) }.attempt(wire, 403);
+            wire.idle(Duration::from_millis(millis));
+        })
+    };
+    assert_eq!([calls(1, 2_000), calls(1, 5_000)], [19, 59]);
+    assert_eq!([calls(1, 300), calls(2, 2_000)], [10, 10], "guessers");
+}
+
+fn call(caller: &str, called: String) -> Ask {
+    Ask { called, ..ask("INVITE", 5060, caller) }
+}
+
+#[test]
+fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countries() {
+    for (caller, block) in
+        [("+14155550123", "+44163296"), ("anonymous", "0044163296"), ("02079460000", "0163296")]
+    {
+        let mut wire = line();
+        (0..40).for_each(|line| _ = call(caller, format!("{block}{line:04}")).gets(&mut wire, 404));
+        assert_spared(&mut wire, block);
+    }
+    let calls = |caller, status, called: fn(u16) -> String| {
+        turns_until_drop(&mut line(), |wire, turn| {
+            call(caller, called(turn)).gets(wire, status);
+            wire.wait(Duration::from_secs(1));
+        })
+    };
+    let in_one_country = |turn| format!("+44163296{turn:04}");
+    assert_eq!(calls("+14155550123", 404, |turn| format!("+{}1234567{turn:02}", 220 + turn)), 8);
+    assert_eq!([calls("1001", 404, in_one_country), calls("+14155550123", 403, in_one_country)], [5, 5]);
+    assert!(calls("+14155550123", 404, in_one_country) < 150);
+}
+
+#[test]
+fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
+    let sweeps = |servers: u8, rounds| {
+        let mut wire = line();
+        for last in (0..rounds).flat_map(|_| 100..100 + servers) {
+            let number = wire.fresh();
+            let to = SocketAddrV4::new([198, 51, 100, last].into(), 5060);
+            Ask { to, ..ask("REGISTER", 7_000, 31) }.request(&mut wire, number);
+            wire.idle(Duration::from_secs(8));
+        }
+        wire.idle(Duration::from_secs(600));
+        wire.verdicts.iter().any(|verdict| verdict.observed.rule == Rule::Sweep)
+    };
+    assert_eq!([sweeps(3, 5), sweeps(6, 2)], [false; 2]);
+    assert_eq!([sweeps(3, 1), sweeps(7, 2)], [true; 2]);
+}
+
+#[test]
+fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_rest() {
+    let calls = |has_credentials: bool| {
+        let mut wire = line();
+        for turn in 0..12 {
+            let plain = call("31", format!("0044163296{turn:04}"));
+            let signed = plain.challenged(&mut wire);
+            let request = if has_credentials { signed } else { plain };
+            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + turn, ("", &request.headers));
+            let mut first = ipv4(request.from, PBX, &[&text[..], &[b'a'; 1_500]].concat());
+            first.truncate(1_500);
+            first[2..4].copy_from_slice(&1_500_u16.to_be_bytes());
+            // More fragments follow.
+            first[6] = 0x20;
+            wire.frame(&first);
+        }
+        wire.idle(Duration::from_secs(5));
+        dropped(&wire).len()
+    };
+    assert_eq!(calls(true), 0);
+    assert!(0 < calls(false));
+}
+
+fn calling_itself(agent: &str, request: Ask) -> Ask {
+    Ask { headers: vec![format!("User-Agent: {agent}")], ..request }
+}
+
+#[test]
+fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
+    let registrations = |port, agent| {
+        let mut wire = line();
+        calling_itself("Deskphone 4.2", ask("REGISTER", 7_000, 44)).attempt(&mut wire, 200);
+        turns_until_drop(&mut wire, |wire, turn| {
+            calling_itself(agent, ask("REGISTER", port, 500 + turn)).gets(wire, 404);
+            wire.wait(Duration::from_millis(200));
+        })
+    };
+    assert_eq!(registrations(7_000, "Forger"), NEVER);
+    assert!(registrations(7_000, "Deskphone 4.2") < 150);
+    assert!(registrations(7_001, "Forger") < 150, "no phone works at that port");
+}
+
+#[test]
+fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_stranger() {
+    let forgeries = [
+        calling_itself("friendly-scanner", ask("OPTIONS", 5060, 100)),
+        ask("OPTIONS", 5060, "100'%20union%20select%201--"),
+    ];
+    for forgery in forgeries {
+        let is_dropped = |calls, checks| {
+            let mut wire = line();
+            (0..calls).for_each(|_| _ = call("+14155550123", "101".to_owned()).gets(&mut wire, 200));
+            for _ in 0..checks {
+                ask("OPTIONS", 5060, "ping").gets(&mut wire, 200);
+                wire.idle(Duration::from_secs(60));
+            }
+            (0..5).for_each(|_| _ = forgery.gets(&mut wire, 200));
+            !dropped(&wire).is_empty()
+        };
+        assert_eq!([is_dropped(1, 0), is_dropped(0, 11), is_dropped(0, 0)], [false, false, true]);
+    }
+}
