@@ -40,6 +40,8 @@ pub struct Service {
     pub recent_calls: Option<super::RecentCalls>,
     /// The PBX and its version, as a running server names them in the answer to its SIP check.
     pub pbx: Option<String>,
+    /// From where a running server has answered lately. Null if it has not, or was not asked.
+    pub reach: Option<Reach>,
 }
 
 impl Default for Service {
@@ -60,6 +62,7 @@ impl Default for Service {
             failing_accounts: 0,
             recent_calls: None,
             pbx: None,
+            reach: None,
         }
     }
 }
@@ -180,6 +183,13 @@ pub struct PhoneList {
 words! {
     /// Whether a telephone system answers.
     ServiceState { Answering = "answering", Failing = "failing", Silent = "silent", Unknown = "unknown" }
+}
+
+words! {
+    /// From where a server answers. `outside`: it passes its check on the phones' way. `phones`: it
+    /// answers phones or trunks. `nearby`: it answers only from its own subnet. `no_gateway`: the
+    /// same, and its gateway does not answer it.
+    Reach { Outside = "outside", Phones = "phones", Nearby = "nearby", NoGateway = "no_gateway" }
 }
 
 words! {

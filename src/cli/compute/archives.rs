@@ -3,8 +3,19 @@
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 
+mod facts;
+mod files;
+mod guard;
+mod mounts;
 mod old_machine;
 mod passes;
+mod place;
+mod record;
+mod script;
+mod survey;
+mod switch_over;
+mod trial;
+mod units;
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
@@ -13,13 +24,14 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
-use api_types::compute::{MovedIn, VpsTaskStarted};
+use api_types::compute::{MovedIn, WantedState};
 use clap::{Args, Subcommand};
-use engine_protocol::bytes_in_words;
+use engine_protocol::{Arrival, bytes_in_words};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::old_machine::OldMachine;
+use self::passes::FirstPass;
 use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
 use super::tasks::Wait;
 use super::{NameArguments, parse_size, query_string, resource_path, shown};
@@ -78,17 +90,23 @@ pub struct Import {
     /// An export, a machine's root as a tar archive, a container's vzdump, or - for standard input
     #[arg(value_parser = named, required_unless_present = "from_ssh")]
     file: Option<String>,
-    /// Copy this running machine, as root or with sudo. It needs only tar and find
+    /// Copy this running machine, as root or with sudo. It needs tar, find and ip
     #[arg(long, value_name = "USER@HOST", value_parser = OldMachine::parse, conflicts_with = "file", requires = "name")]
     from_ssh: Option<OldMachine>,
     /// Apply the machine's changes and deletions to its stopped server, and start that unless the
     /// machine still serves or has its address
     #[arg(long, requires = "name", conflicts_with_all = FIRST_PASS_ONLY)]
     update: bool,
-    /// With --from-ssh and --update: stop the machine's services for the last changes, and then power
-    /// it off
+    /// With --from-ssh and --update: stop the machine's services for the last changes, and power it
+    /// off once the server has passed its check. Otherwise the machine serves again
     #[arg(long, requires = "update", conflicts_with = "file")]
     switch_off: bool,
+    /// With --from-ssh: leave this file or folder out, also in later passes. It can be repeated
+    #[arg(long, value_name = "PATH", value_parser = record::parse_path, conflicts_with = "file")]
+    exclude: Vec<String>,
+    /// With --from-ssh: only print what would come, what would not, and what would not work
+    #[arg(long, conflicts_with = "file")]
+    dry_run: bool,
     /// The new server's name [default: the name in the export]
     #[arg(long = "as", visible_alias = "name", value_name = "NAME")]
     name: Option<String>,
@@ -239,6 +257,7 @@ struct Former {
     address: Option<String>,
     mac: Option<String>,
     memory_bytes: Option<u64>,
+    check: Option<String>,
 }
 
 impl Import {
@@ -253,6 +272,7 @@ impl Import {
             ("keep_settings", self.keep_settings.then_some("true")),
             ("disk_bytes", self.disk.map(|bytes| bytes.to_string()).as_deref()),
             ("memory_bytes", self.memory.or(former.memory_bytes).map(|bytes| bytes.to_string()).as_deref()),
+            ("check", former.check.as_deref()),
             ("host", self.on.as_deref()),
             ("pool", self.pool.as_deref()),
             ("partition", self.partition.as_deref()),
@@ -265,22 +285,39 @@ impl Import {
 fn import(arguments: &Import) -> Result<(), Failure> {
     let (host, name) = (&arguments.host, arguments.name.as_deref().unwrap_or_default());
     let file = arguments.file.as_deref().unwrap_or_default();
-    let started: VpsTaskStarted = match (&arguments.from_ssh, arguments.update) {
-        (Some(old), true) => return passes::update_over_ssh(arguments, name, old),
+    let first = match (&arguments.from_ssh, arguments.update) {
+        (Some(old), true) => return update_over_ssh(arguments, name, old),
         (None, true) => {
             let moved: MovedIn = send_file(host, ("PUT", &passes::url_of_passes(name)), file)?;
             passes::print_changes(&moved);
             return passes::start(arguments, name);
         }
         (Some(old), false) => passes::first_over_ssh(arguments, old)?,
-        (None, false) => send_file(host, ("POST", &arguments.url(&Former::default())), file)?,
+        (None, false) => {
+            let started = send_file(host, ("POST", &arguments.url(&Former::default())), file)?;
+            Some(FirstPass { started, serves_sip: false })
+        }
     };
+    let Some(FirstPass { started, serves_sip }) = first else { return Ok(()) };
     print_dropped(&started.dropped);
     super::forwards::print_lost(started.lost.as_ref());
     let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
     match &started.moved_in {
-        Some(moved) => passes::finish_first(arguments, name, moved),
+        Some(moved) => passes::finish_first(arguments, moved, serves_sip),
         None => task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task)),
+    }
+}
+
+fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(), Failure> {
+    let vps = place::read_server(&arguments.host, name)?;
+    let is_on = vps.wanted == WantedState::Running && vps.template == Arrival::ORIGIN;
+    if is_on && arguments.switch_off && !arguments.dry_run {
+        return switch_over::resume(arguments, &vps, old);
+    }
+    match passes::update_over_ssh(arguments, &vps, old)? {
+        Some(source) if arguments.switch_off => switch_over::run(arguments, &vps, &source),
+        Some(source) => passes::start_if_alone(arguments, &vps, &source),
+        None => Ok(()),
     }
 }
 

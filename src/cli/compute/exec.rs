@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::{NameArguments, resource_path};
 use crate::client::Socket;
 use crate::print::plain;
-use crate::{Failure, block_on, checked};
+use crate::{Failure, Host, block_on, checked};
 
 /// The most input that goes into one frame.
 const INPUT_PART_BYTES: usize = 64 << 10;
@@ -47,16 +47,8 @@ pub(super) fn run(Arguments { vps, user, env }: &Arguments, command: &[String]) 
 pub(super) fn open(vps: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
     let exec = Exec { terminal, ..exec };
-    let (client, path) = (vps.host.client()?, format!("{}/exec", resource_path("vps", &vps.name)));
     block_on(async {
-        let mut socket = match client.open_websocket(&path).await? {
-            Ok(socket) => socket,
-            Err(refusal) => {
-                return checked(refusal).and(Err(anyhow!("the host has opened no session").into()));
-            }
-        };
-        let json = serde_json::to_string(&exec).context("write the command")?;
-        socket.send(Message::text(json)).await.context("send the command")?;
+        let socket = begin(&vps.host, &vps.name, &exec).await?;
         let _raw_mode = terminal.map(|_| RawMode::enter()).transpose().context("set up the terminal")?;
         let (to_host, from_host) = socket.split();
         tokio::select! {
@@ -64,6 +56,28 @@ pub(super) fn open(vps: &NameArguments, exec: Exec) -> Result<(), Failure> {
             () = send_input(to_host, terminal.is_some()) => Ok(()),
         }
     })
+}
+
+/// Runs a script of the shell as the server's root, without input.
+pub(super) fn run_script(host: &Host, name: &str, script: &str) -> Result<(), Failure> {
+    let command = ["/bin/sh", "-c", script].map(str::to_owned).to_vec();
+    block_on(async {
+        let socket =
+            begin(host, name, &Exec { command, user: None, env: Vec::new(), terminal: None }).await?;
+        let (_to_host, from_host) = socket.split();
+        print_output(from_host).await
+    })
+}
+
+async fn begin(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> {
+    let path = format!("{}/exec", resource_path("vps", name));
+    let mut socket = match host.client()?.open_websocket(&path).await? {
+        Ok(socket) => socket,
+        Err(refusal) => return checked(refusal).and(Err(anyhow!("the host has opened no session").into())),
+    };
+    let json = serde_json::to_string(exec).context("write the command")?;
+    socket.send(Message::text(json)).await.context("send the command")?;
+    Ok(socket)
 }
 
 fn terminal_size() -> TerminalSize {

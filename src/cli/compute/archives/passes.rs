@@ -1,100 +1,191 @@
-//! `palisade server import` of a machine: the first pass while it serves, and the later ones.
+//! The passes of `palisade server import` of a machine: the first one, and those with changes.
 
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files in threads")]
+
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::IpAddr;
+use std::sync::mpsc;
+use std::thread;
 
 use anyhow::anyhow;
-use api_types::compute::{MovedIn, Vps, VpsNetwork, VpsTaskStarted};
-use engine_protocol::{Listing, Pass, bytes_in_words};
-use ipnet::IpNet;
+use api_types::compute::{MovedIn, Vps, VpsTaskStarted};
+use engine_protocol::{Arrival, Listing, Pass, bytes_in_words};
+use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
 use super::super::copy::{interrupted, send_stream};
 use super::super::{resource_path, shown, submit_empty, switch, tasks};
-use super::old_machine::{Facts, OldMachine};
-use super::{Former, Import};
-use crate::ask::get;
+use super::facts::{Facts, Sip};
+use super::files::{Changes, Files, Selection};
+use super::old_machine::OldMachine;
+use super::record::{RECORD_FILE, Record};
+use super::survey::{Survey, removals_in_words};
+use super::{Former, Import, place};
+use crate::client::escaped;
 use crate::print::{counted, plain};
 use crate::progress::{Counted, clear_status_line};
-use crate::table::all_pages;
 use crate::{Failure, Host, block_on, checked};
 
-/// A server gets the memory of its old machine, rounded up to the first and at most the second. A
-/// container may show all memory of its host.
-const MEMORY_STEP_AND_MOST: (u64, u64) = (256 << 20, 4 << 30);
+/// A server gets the memory of its old machine, rounded up to a multiple of this.
+const MEMORY_STEP: u64 = 256 << 20;
+/// A container may show all memory of its host.
+const MOST_MEMORY: u64 = 4 << 30;
 /// About what a tar archive adds to each entry.
 const ENTRY_BYTES: u64 = 1_800;
 
-pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<VpsTaskStarted, Failure> {
-    let facts = old.facts()?;
-    let (step, most) = MEMORY_STEP_AND_MOST;
-    let address = former_address(arguments, &facts)?;
-    let former = Former {
-        address: address.map(|own| own.to_string()),
-        mac: facts.mac.filter(|_| address.is_some()).map(|own| own.to_string()),
-        memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(most).next_multiple_of(step)),
-    };
-    for folder in &facts.remote_folders {
-        println!("not copied, since it is mounted from another machine: {}", plain(folder));
+/// An old machine, as one command has found it.
+pub(super) struct Source<'a> {
+    pub(super) old: &'a OldMachine,
+    pub(super) facts: Facts,
+    selection: Selection,
+    /// The folders of the disks that earlier passes have copied.
+    earlier_mounts: BTreeSet<String>,
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn ask(old: &'a OldMachine, record: Record) -> Result<Self, Failure> {
+        let facts = old.facts()?;
+        let selection = Selection::of(&facts, record.excluded);
+        Ok(Self { old, facts, selection, earlier_mounts: record.mounts })
     }
-    let pass = old.list(&facts)?.pass_to(&Listing::default());
-    send(&arguments.host, ("POST", &arguments.url(&former)), old, (pass, false))
-}
 
-/// The old machine's address, unless the user has chosen another one, or a network without it.
-fn former_address(arguments: &Import, facts: &Facts) -> Result<Option<IpAddr>, Failure> {
-    let is_open = |own: &IpAddr| arguments.address.as_ref().is_none_or(|typed| typed.parse() == Ok(*own));
-    let Some(address) = facts.address.filter(|own| !arguments.isolated && is_open(own)) else {
-        return Ok(None);
-    };
-    let Some(chosen) = &arguments.network else { return Ok(Some(address)) };
-    let networks: Vec<VpsNetwork> = all_pages(&arguments.host, "/networks", "")?;
-    let lacks_it = |network: &VpsNetwork| {
-        network.name.eq_ignore_ascii_case(chosen)
-            && network.range.to_string().parse().is_ok_and(|range: IpNet| !range.contains(&address))
-    };
-    Ok((!networks.iter().any(lacks_it)).then_some(address))
-}
+    /// The machine as it is now, with the mounts that this command has found before.
+    pub(super) fn ask_again(&self) -> Result<Self, Failure> {
+        let mut record = self.selection.record();
+        record.mounts.extend(self.earlier_mounts.iter().cloned());
+        Self::ask(self.old, record)
+    }
 
-/// Sends a pass, and with `has_changes` the paths that it removes.
-fn send<T: DeserializeOwned>(
-    host: &Host,
-    request: (&str, &str),
-    old: &OldMachine,
-    (pass, has_changes): (Pass, bool),
-) -> Result<T, Failure> {
-    let (machine, Pass { sent, removed, files, bytes }) = (old.clone(), pass);
-    let copy = move |out: &mut dyn Write| {
-        if has_changes {
-            removed
-                .iter()
-                .chain([&Vec::new()])
-                .try_for_each(|path| out.write_all(&[path, &b"\0"[..]].concat()))?;
+    fn begin_survey(&self, arguments: &Import) -> Survey {
+        let own_groups =
+            std::fs::read_to_string("/proc/self/cgroup").ok().filter(|_| !arguments.host.is_remote());
+        let has_cgroup_v1 = own_groups.map(|groups| groups.contains("name=systemd"));
+        let mut survey = Survey::of(self.old.name(), &self.facts, has_cgroup_v1);
+        let order = self.facts.units.stop_order(&self.facts.sip_processes());
+        survey.add_switch(&self.facts, &order, arguments.switch_off);
+        survey
+    }
+
+    /// Lists the machine and the server at the same time.
+    pub(super) fn compare(&self, host: &Host, name: &str) -> Result<(Files, Changes), Failure> {
+        let (begin, has_begun) = mpsc::channel();
+        let (files, copy) = thread::scope(|scope| {
+            // The server's list must not be begun before the machine's; see `Listing::pass_to`.
+            let copy = scope.spawn(move || has_begun.recv().ok().map(|()| list_server(host, name)));
+            let files = self.old.list(&self.selection, move || _ = begin.send(()));
+            (files, copy.join().ok().flatten())
+        });
+        let files = files?;
+        let copy = copy.ok_or_else(|| anyhow!("the server's files were not listed"))??;
+        let changes = files.changes_to(copy, &self.selection, &self.earlier_mounts);
+        Ok((files, changes))
+    }
+
+    /// Makes the server's files equal to the machine's. Returns the answer, and what to tell the user.
+    pub(super) fn bring(
+        &self,
+        host: &Host,
+        name: &str,
+        changes: Changes,
+    ) -> Result<(MovedIn, String), Failure> {
+        let Changes { pass, removals, .. } = changes;
+        let files = counted(pass.files, "changed file", "changed files");
+        let removed = removals_in_words(&removals).unwrap_or_else(|| "no file".to_owned());
+        let bytes = bytes_in_words(pass.bytes);
+        let summary =
+            format!("brought {files} from {}: {bytes}; removed {}", self.old.name(), plain(&removed));
+        let mut start = Vec::new();
+        for path in pass.removed.iter().chain([&Vec::new()]) {
+            start.extend_from_slice(path);
+            start.push(0);
         }
-        let total = bytes.saturating_add(ENTRY_BYTES * sent.len() as u64);
-        machine.pack(&sent, &mut Counted::new(out, "importing", Some(total)))
+        let url = format!("{}?changes=true", url_of_passes(name));
+        Ok((self.send(host, ("PUT", &url), start, pass)?, summary))
+    }
+
+    /// Sends `start`, and then an archive of the pass.
+    fn send<T: DeserializeOwned>(
+        &self,
+        host: &Host,
+        request: (&str, &str),
+        start: Vec<u8>,
+        pass: Pass,
+    ) -> Result<T, Failure> {
+        let old = self.old.clone();
+        let record = self.selection.record();
+        let interfaces = self.facts.interfaces();
+        let copy = move |out: &mut dyn Write| {
+            out.write_all(&start)?;
+            record.write(&interfaces, out)?;
+            let total = pass.bytes.saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
+            old.pack(&pass.sent, &mut Counted::new(out, "importing", Some(total)))
+        };
+        let answer = block_on(send_stream(host, request, &self.old.name(), copy));
+        clear_status_line();
+        answer
+    }
+}
+
+/// Prints the survey, and then copies everything. `None` after a dry run.
+pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Option<FirstPass>, Failure> {
+    let record = Record { excluded: arguments.exclude.iter().cloned().collect(), ..Record::default() };
+    let source = Source::ask(old, record)?;
+    let Source { facts, selection, .. } = &source;
+    let former_address = place::former_address(arguments, facts)?;
+    let typed_address: Option<IpAddr> = arguments.address.as_ref().and_then(|typed| typed.parse().ok());
+    let address = typed_address.or(former_address);
+    let mut survey = source.begin_survey(arguments);
+    survey.add_addresses(facts, address.as_slice());
+    let mut pass = Pass::default();
+    let mut bytes = 0;
+    if facts.programs.contains("find") {
+        let files = old.list(selection, || ())?;
+        let changes = files.changes_to(Listing::default(), selection, &BTreeSet::new());
+        bytes = files.bytes();
+        survey.add_files(facts, &files, selection);
+        survey.add_changes(&changes, bytes, old.measure_rate());
+        pass = changes.pass;
+    }
+    survey.refusals.extend(place::refusals(arguments, address, bytes)?);
+    survey.present()?;
+    if arguments.dry_run {
+        return Ok(None);
+    }
+    let former = Former {
+        address: former_address.map(|address| address.to_string()),
+        mac: facts.mac.filter(|_| former_address.is_some()).map(|mac| mac.to_string()),
+        memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
+        check: facts.sip.filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT)).map(Sip::check),
     };
-    let answer = block_on(send_stream(host, request, &old.name(), copy));
-    clear_status_line();
-    let what = if has_changes {
-        counted(files, "changed file", "changed files")
-    } else {
-        counted(files, "file", "files")
-    };
-    answer.inspect(|_| println!("brought {what} from {}: {}", old.name(), bytes_in_words(bytes)))
+    let files = counted(pass.files, "file", "files");
+    let started = source.send(&arguments.host, ("POST", &arguments.url(&former)), Vec::new(), pass)?;
+    println!("brought {files} from {}: {}", old.name(), bytes_in_words(bytes));
+    Ok(Some(FirstPass { started, serves_sip: facts.sip.is_some() }))
+}
+
+pub(super) struct FirstPass {
+    pub(super) started: VpsTaskStarted,
+    /// Whether the old machine is known to serve phones.
+    pub(super) serves_sip: bool,
 }
 
 /// Prints what the first pass has done, and waits for the test boot.
-pub(super) fn finish_first(arguments: &Import, name: &str, moved: &MovedIn) -> Result<(), Failure> {
+pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
-    let vps: Vps = get(&arguments.host, &resource_path("vps", name))?;
+    let vps = place::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
     println!("{}, with {} of memory", shown::format_location(&vps), bytes_in_words(vps.memory_bytes));
+    let name = plain(&vps.name);
     if let Some(task) = &moved.test_boot {
-        switch::print_test_boot_result(&tasks::wait_until_task_ends(&arguments.host, task)?);
+        let task = tasks::wait_until_task_ends(&arguments.host, task)?;
+        switch::print_test_boot_result(&task);
+        if serves_sip && task.answers_sip != Some(true) {
+            println!("attention: {}", advice_for_silent_copy(&name));
+            return Ok(());
+        }
     }
-    let (name, source) = (plain(&vps.name), arguments.from_ssh.as_ref().map(OldMachine::name));
     println!("it stays stopped, so that it takes no call of the old machine. To finish the move:");
-    match source {
+    match arguments.from_ssh.as_ref().map(OldMachine::name) {
         Some(old) => println!("  palisade server import --from-ssh {old} --as {name} --update --switch-off"),
         None => println!(
             "  switch that off, and run `palisade server start {name}`, or with a newer archive \
@@ -102,6 +193,14 @@ pub(super) fn finish_first(arguments: &Import, name: &str, moved: &MovedIn) -> R
         ),
     }
     Ok(())
+}
+
+pub(super) fn advice_for_silent_copy(name: &str) -> String {
+    format!(
+        "the old machine serves SIP and its copy does not, so it cannot be switched off. Mend on the old machine \
+         what the PBX lacks in a container, or keep it a VM. If the check is wrong, change it with \
+         `palisade server set {name} --check`"
+    )
 }
 
 pub(super) fn print_changes(moved: &MovedIn) {
@@ -116,63 +215,81 @@ pub(super) fn url_of_passes(name: &str) -> String {
     format!("{}/import", resource_path("vps", name))
 }
 
-/// Makes the server's files equal to those that the old machine has now.
-fn bring_changes(host: &Host, name: &str, old: &OldMachine, facts: &Facts) -> Result<MovedIn, Failure> {
-    let (files, url, mut bytes) = (old.list(facts)?, url_of_passes(name), Vec::new());
+fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
+    let mut bytes = Vec::new();
     block_on(async {
-        let answer = host.client()?.fetch_file(&url, &mut bytes).await;
+        let answer = host.client()?.fetch_file(&url_of_passes(name), &mut bytes).await;
         checked(answer.map_err(|error| interrupted(error, "the list of the server's files was interrupted"))?)
     })?;
-    let copy = Listing::parse(&bytes)
-        .map_err(|start| anyhow!("the server's list of files has '{}'", plain(&start)))?;
-    send(host, ("PUT", &format!("{url}?changes=true")), old, (files.pass_to(&copy), true))
+    Listing::parse(&bytes)
+        .map_err(|start| anyhow!("the server's list of files has '{}'", plain(&start)).into())
 }
 
-pub(super) fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(), Failure> {
+/// A server that has come from an archive has no record.
+fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
+    let url = format!("{}/files?path={}", resource_path("vps", name), escaped(RECORD_FILE));
+    let mut json = Vec::new();
+    let answer = block_on(host.client()?.fetch_file(&url, &mut json))?;
+    if answer.status == 404 {
+        return Ok(Record::default());
+    }
+    checked(answer)?;
+    Record::parse(&json)
+        .map_err(|why| anyhow!("read {RECORD_FILE} of {}: {}", plain(name), plain(&why)).into())
+}
+
+/// Prints the survey, and then brings the changes while the machine serves. `None` after a dry run.
+pub(super) fn update_over_ssh<'a>(
+    arguments: &Import,
+    vps: &Vps,
+    old: &'a OldMachine,
+) -> Result<Option<Source<'a>>, Failure> {
     let host = &arguments.host;
-    let (vps, facts): (Vps, _) = (get(host, &resource_path("vps", name))?, old.facts()?);
-    let address = vps.address.as_ref().and_then(|own| own.to_string().parse().ok());
-    let card = address.and_then(|own| facts.card_with(own));
-    if arguments.switch_off && facts.services.is_empty() && facts.serves_sip {
-        let advice = "stop its services yourself, and leave --switch-off out";
-        return Err(anyhow!("systemd names no running service on {}; {advice}", old.name()).into());
+    let name = plain(&vps.name);
+    if vps.template != Arrival::ORIGIN {
+        let advice = "so it takes no second pass; import under a new name";
+        return Err(Failure::Refused(format!("{name} has not moved in from a machine, {advice}")));
     }
-    // With --switch-off, this pass leaves little for the one during which the phones are silent.
-    print_changes(&bring_changes(host, name, old, &facts)?);
-    if arguments.switch_off {
-        last_pass(host, name, old, &facts)?;
-        old.switch_off(card)?;
-        println!("{} was told to switch off, and answers no more; keep it off", old.name());
-    } else if !arguments.no_start && (facts.serves_sip || card.is_some()) {
-        let (old, name) = (old.name(), plain(name));
-        match facts.serves_sip {
-            true => println!("{name} stays stopped, since {old} still serves; repeat this with --switch-off"),
-            false => println!(
-                "{name} stays stopped, since {old} still has its address; switch that off, and run `palisade server start {name}`"
-            ),
-        }
-        return Ok(());
+    let mut record = read_record(host, &vps.name)?;
+    record.excluded.extend(arguments.exclude.iter().cloned());
+    let source = Source::ask(old, record)?;
+    let mut survey = source.begin_survey(arguments);
+    survey.set_only_changes();
+    survey.add_addresses(&source.facts, &place::addresses_of(vps));
+    if !source.facts.programs.contains("find") {
+        return survey.present().map(|()| None);
     }
-    start(arguments, name)
+    let (files, changes) = source.compare(host, &vps.name)?;
+    survey.add_files(&source.facts, &files, &source.selection);
+    survey.add_changes(&changes, changes.pass.bytes.min(files.bytes()), old.measure_rate());
+    survey.refusals.extend(place::disk_refusal(vps.disk_bytes, files.bytes()));
+    survey.present()?;
+    if arguments.dry_run {
+        return Ok(None);
+    }
+    let (moved, summary) = source.bring(host, &vps.name, changes)?;
+    println!("{summary}");
+    print_changes(&moved);
+    Ok(Some(source))
 }
 
-/// Stops the old machine's services for a pass, and starts them again if that fails.
-fn last_pass(host: &Host, name: &str, old: &OldMachine, facts: &Facts) -> Result<(), Failure> {
-    let order = |verb| if facts.services.is_empty() { Ok(()) } else { old.order(verb, &facts.services) };
-    let names = plain(&facts.services.join(" "));
-    let passed = order("stop").and_then(|()| {
-        if old.facts()?.serves_sip {
-            return Err(anyhow!("{} still listens for SIP; stop that program yourself", old.name()).into());
-        }
-        println!("stopped on {}: {names}", old.name());
-        bring_changes(host, name, old, facts).map(drop)
-    });
-    passed.inspect_err(|_| match order("start") {
-        Ok(()) => eprintln!("the services of {} are started again", old.name()),
-        Err(_) => {
-            eprintln!("the services of {} may be stopped; run there: systemctl start {names}", old.name())
-        }
-    })
+/// Starts the server after a pass without `--switch-off`, unless the machine is in its way.
+pub(super) fn start_if_alone(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<(), Failure> {
+    let name = plain(&vps.name);
+    let old = source.old.name();
+    let has_address =
+        place::addresses_of(vps).iter().any(|address| source.facts.card_with(*address).is_some());
+    if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
+        return start(arguments, &vps.name);
+    }
+    if source.facts.sip.is_some() {
+        println!("{name} stays stopped, since {old} still serves; repeat this with --switch-off");
+    } else {
+        println!(
+            "{name} stays stopped, since {old} still has its address; switch that off, and run `palisade server start {name}`"
+        );
+    }
+    Ok(())
 }
 
 pub(super) fn start(Import { host, no_start, .. }: &Import, name: &str) -> Result<(), Failure> {

@@ -279,6 +279,7 @@ impl ServiceMonitor {
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
         service.pbx = own.and_then(|own| own.pbx.clone());
+        service.reach = watched.watch.reach(now.monotonic).filter(|_| is_in_service);
         let system = RecordedSystem::Server(vps.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use api::ports::ServerCondition;
+use api_types::compute::Reach;
 use engine_protocol::{Reply, ServerVitals};
 use sensors::service::{Summary, TrunkState};
 
@@ -168,6 +169,19 @@ impl Watch {
         self.has_answered_lately(now) && (self.nearby_since.is_none() || has_witness || has_no_outside)
     }
 
+    /// From where it has answered lately.
+    pub(super) fn reach(&self, now: Duration) -> Option<Reach> {
+        if self.lacks_gateway {
+            Some(Reach::NoGateway)
+        } else if self.has_answered_strangers && self.nearby_since.is_none() && self.is_proven(now) {
+            Some(Reach::Outside)
+        } else if self.has_served_lately(now) {
+            Some(Reach::Phones)
+        } else {
+            self.nearby_since.map(|_| Reach::Nearby)
+        }
+    }
+
     /// Forgets the replies, since they were to another check.
     pub(super) fn check_changed(&mut self) {
         (self.asked_at, self.misses, self.is_unreachable) = (None, None, false);
@@ -321,6 +335,17 @@ mod tests {
         }
         let condition = watch.condition(Some(&vitals(600)), Some(BOOT_LIMIT));
         (watch, condition)
+    }
+
+    #[test]
+    fn the_reach_is_that_of_the_last_answer() {
+        let reach = |open_until, serves_at| {
+            behind_firewall(open_until, Phones::Unknown, serves_at).0.reach(seconds(600))
+        };
+        assert_eq!(reach(700, None), Some(Reach::Outside));
+        assert_eq!(reach(100, None), Some(Reach::Nearby));
+        assert_eq!(reach(0, Some(590)), Some(Reach::Phones));
+        assert_eq!(Watch::default().reach(seconds(600)), None);
     }
 
     #[test]

@@ -1,0 +1,206 @@
+//! The connection to `scripts/guard.sh`, which stops an old machine's services for the switch. It
+//! starts them again by itself when this connection ends before the machine has left the network.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it keeps a connection alive")]
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::IpAddr;
+use std::process::{Child, ChildStdin, ChildStdout};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use api_types::compute::Vps;
+use log_format::event::Mac;
+use ring::digest::{SHA256, digest};
+
+use super::facts::Facts;
+use super::old_machine::OldMachine;
+use super::{place, script};
+
+/// A machine that has left the network returns if it has not seen its server within this time.
+pub(super) const START_TIME: Duration = Duration::from_secs(45);
+/// The same for one whose ARP nobody answers. Every trial of a server has ended by then.
+pub(super) const BLIND_TIME: Duration = Duration::from_secs(300);
+const BEAT_INTERVAL: Duration = Duration::from_millis(50);
+/// The guard gives up after about as long without a beat.
+const MAX_SILENCE: Duration = Duration::from_secs(20);
+/// A guard that was told to leave the network has done so once it is silent for this long.
+const SILENCE_OF_ABSENCE: Duration = Duration::from_millis(600);
+/// How long a guard may take to follow an order.
+const ORDER_TIME: Duration = Duration::from_secs(60);
+const MAX_STATE_BYTES: u64 = 64;
+
+/// A running guard. Dropping this ends the connection.
+pub(super) struct Guard {
+    ssh: Child,
+    orders: Sender<&'static str>,
+    heard: Arc<(Mutex<Heard>, Condvar)>,
+    /// Whether the machine has an address of the server, and so must leave the network.
+    pub(super) shares_address: bool,
+}
+
+/// The guard's last word.
+struct Heard {
+    state: String,
+    at: Instant,
+}
+
+/// What a server and the guard of its machine both know, also in a later command.
+pub(super) struct Secrets {
+    /// An address of the reserved range 240.0.0.0/8, which no machine has.
+    bell: IpAddr,
+    spare_mac: Mac,
+}
+
+impl Secrets {
+    pub(super) fn of(vps: &Vps) -> Self {
+        let hash = digest(&SHA256, vps.id.as_bytes());
+        let [a, b, c, d, e] = hash.as_ref().first_chunk().copied().unwrap_or_default();
+        Self { bell: IpAddr::from([240, a, b, c | 1]), spare_mac: Mac([2, a, b, c, d, e]) }
+    }
+
+    /// The script with which a server at this address tells the guard to switch off.
+    pub(super) fn bell_script(&self, address: IpAddr) -> String {
+        let variables = [("address", address.to_string()), ("bell", self.bell.to_string())];
+        script::with_variables(&variables, &[script::NEIGHBOURS, script::BELL])
+    }
+}
+
+/// The first IPv4 address of a server that its old machine has too.
+pub(super) fn shared_address(facts: &Facts, vps: &Vps) -> Option<IpAddr> {
+    place::addresses_of(vps)
+        .into_iter()
+        .find(|address| address.is_ipv4() && facts.card_with(*address).is_some())
+}
+
+fn guard_script(facts: &Facts, vps: &Vps, waves: &[Vec<String>]) -> String {
+    let address = shared_address(facts, vps);
+    let card = address.and_then(|address| facts.card_with(address)).unwrap_or_default();
+    let mut other_cards =
+        Vec::from_iter(place::addresses_of(vps).into_iter().filter_map(|held| facts.card_with(held)));
+    other_cards.retain(|other| *other != card);
+    other_cards.dedup();
+    let gateway =
+        facts.default_route.as_ref().filter(|(name, _)| name == card).and_then(|(_, gateway)| *gateway);
+    let text = |address: Option<IpAddr>| address.map(|address| address.to_string()).unwrap_or_default();
+    let secrets = Secrets::of(vps);
+    let variables = [
+        ("waves", Vec::from_iter(waves.iter().map(|wave| wave.join(" "))).join("\n")),
+        ("card", card.to_owned()),
+        ("address", text(address)),
+        ("other_cards", other_cards.join(" ")),
+        ("gateway", text(gateway)),
+        ("spare_mac", secrets.spare_mac.to_string()),
+        ("bell", secrets.bell.to_string()),
+        ("start_seconds", START_TIME.as_secs().to_string()),
+        ("blind_seconds", BLIND_TIME.as_secs().to_string()),
+    ];
+    script::with_variables(&variables, &[script::NEIGHBOURS, script::GUARD])
+}
+
+impl Guard {
+    /// Begins to stop these waves of units.
+    pub(super) fn start(
+        old: &OldMachine,
+        facts: &Facts,
+        vps: &Vps,
+        waves: &[Vec<String>],
+    ) -> io::Result<Self> {
+        let variables = [("guard", guard_script(facts, vps, waves))];
+        let mut ssh = old.spawn(&script::with_variables(&variables, &[script::RELAY]))?;
+        let (input, output) = ssh.stdin.take().zip(ssh.stdout.take()).ok_or(io::ErrorKind::NotConnected)?;
+        let first = Heard { state: "stopping".to_owned(), at: Instant::now() };
+        let heard = Arc::new((Mutex::new(first), Condvar::new()));
+        let (orders, queue) = mpsc::channel();
+        let shared = Arc::clone(&heard);
+        thread::spawn(move || {
+            drop(relay(input, output, &queue, &shared));
+            publish(&shared, "lost");
+        });
+        Ok(Self { ssh, orders, heard, shares_address: shared_address(facts, vps).is_some() })
+    }
+
+    /// Waits until the guard has left a state, or is silent, and returns its last word.
+    fn await_end_of(&self, state: &str, max_silence: Duration, is_given_up: &dyn Fn() -> bool) -> String {
+        let (heard, changed) = &*self.heard;
+        let mut heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
+        while heard.state == state && heard.at.elapsed() < max_silence && !is_given_up() {
+            heard = changed.wait_timeout(heard, BEAT_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        heard.state.clone()
+    }
+
+    /// Gives an order, and returns the state that follows `state`.
+    fn order(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
+        let began = Instant::now();
+        _ = self.orders.send(order);
+        self.await_end_of(state, max_silence, &|| ORDER_TIME < began.elapsed())
+    }
+
+    pub(super) fn await_stop(&self, is_given_up: &dyn Fn() -> bool) -> Result<(), String> {
+        match self.await_end_of("stopping", MAX_SILENCE, is_given_up).as_str() {
+            "stopped" => Ok(()),
+            "stuck" => Err("one of its services has not stopped".to_owned()),
+            _ => Err("the connection to it was lost while its services stopped".to_owned()),
+        }
+    }
+
+    /// Has the machine leave the network. From then on, the end of this connection brings it back no
+    /// more. Returns whether it can still be reached, as through a second interface.
+    pub(super) fn hand_over(&self) -> Result<bool, String> {
+        let mut state = self.order("leave", "stopped", MAX_SILENCE);
+        if state == "leaving" {
+            let max_silence = if self.shares_address { SILENCE_OF_ABSENCE } else { MAX_SILENCE };
+            state = self.order("understood", "leaving", max_silence);
+        }
+        match state.as_str() {
+            "away" => Ok(true),
+            "leaving" if self.shares_address => Ok(false),
+            _ => Err("it has not confirmed that it stays away".to_owned()),
+        }
+    }
+
+    /// Powers the machine off instead of a hand-over.
+    pub(super) fn switch_off(&self) -> Result<(), String> {
+        let is_off = self.order("off", "stopped", MAX_SILENCE) == "off";
+        is_off.then_some(()).ok_or_else(|| "it has not confirmed that it switches off".to_owned())
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        drop(self.ssh.kill());
+        drop(self.ssh.wait());
+    }
+}
+
+/// Sends each order, and beats in between, until the connection or the guard's owner is gone.
+fn relay(
+    mut input: ChildStdin,
+    output: ChildStdout,
+    orders: &Receiver<&'static str>,
+    heard: &(Mutex<Heard>, Condvar),
+) -> io::Result<()> {
+    let mut output = BufReader::new(output);
+    loop {
+        let order = match orders.recv_timeout(BEAT_INTERVAL) {
+            Ok(order) => order,
+            Err(RecvTimeoutError::Timeout) => "beat",
+            Err(RecvTimeoutError::Disconnected) => return Ok(()),
+        };
+        input.write_all(format!("{order}\n").as_bytes())?;
+        let mut state = String::new();
+        if output.by_ref().take(MAX_STATE_BYTES).read_line(&mut state)? == 0 {
+            return Ok(());
+        }
+        publish(heard, state.trim());
+    }
+}
+
+fn publish((heard, changed): &(Mutex<Heard>, Condvar), state: &str) {
+    *heard.lock().unwrap_or_else(PoisonError::into_inner) =
+        Heard { state: state.to_owned(), at: Instant::now() };
+    changed.notify_all();
+}

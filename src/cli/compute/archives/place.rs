@@ -1,0 +1,122 @@
+//! Asks the cluster whether it has a place for a machine, before any file is copied. What the
+//! caller may not read is left to the host, which refuses it when the copy begins.
+
+use std::net::IpAddr;
+
+use api_types::compute::{HostStorage, Vps, VpsNetwork};
+use engine_protocol::bytes_in_words;
+use ipnet::IpNet;
+
+use super::super::{get_items, resource_path};
+use super::Import;
+use super::facts::Facts;
+use crate::ask::get;
+use crate::table::all_pages;
+use crate::{Failure, Host, block_on, checked};
+
+/// The old machine's address, unless the user has chosen another one, or a network without it.
+pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option<IpAddr>, Failure> {
+    let is_open =
+        |former: &IpAddr| arguments.address.as_ref().is_none_or(|typed| typed.parse() == Ok(*former));
+    let Some(address) = facts.address.filter(|former| !arguments.isolated && is_open(former)) else {
+        return Ok(None);
+    };
+    let Some(chosen) = &arguments.network else { return Ok(Some(address)) };
+    let networks: Vec<VpsNetwork> = all_pages(&arguments.host, "/networks", "")?;
+    let lacks_it = |network: &VpsNetwork| network.name.eq_ignore_ascii_case(chosen) && !has(network, address);
+    Ok((!networks.iter().any(lacks_it)).then_some(address))
+}
+
+fn has(network: &VpsNetwork, address: IpAddr) -> bool {
+    network.range.parse().is_ok_and(|range: IpNet| range.contains(&address))
+}
+
+/// Why the cluster would refuse a new server with this address and so many bytes.
+pub(super) fn refusals(
+    arguments: &Import,
+    address: Option<IpAddr>,
+    bytes: u64,
+) -> Result<Vec<String>, Failure> {
+    let host = &arguments.host;
+    let name = arguments.name.as_deref().unwrap_or_default();
+    let mut causes = Vec::new();
+    if exists(host, &resource_path("vps", name))? == Some(true) {
+        causes.push(format!(
+            "the server {name} exists; add --update for a further pass, or choose another name"
+        ));
+    }
+    if let Some(customer) = &arguments.partition
+        && exists(host, &resource_path("partitions", customer))? == Some(false)
+    {
+        causes.push(format!("there is no customer '{customer}'; `palisade customer list` shows them"));
+    }
+    if let Ok(networks) = all_pages::<VpsNetwork>(host, "/networks", "") {
+        causes.extend(network_refusal(&networks, arguments.network.as_deref(), address));
+    }
+    if let Some(address) = address {
+        let servers: Vec<Vps> = all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
+        let holder = servers.iter().find(|vps| vps.name != name && addresses_of(vps).contains(&address));
+        causes.extend(
+            holder.map(|vps| format!("the server {} has {address}; choose another with --address", vps.name)),
+        );
+    }
+    if let Ok(hosts) = get_items::<HostStorage>(host, "/storage") {
+        causes.extend(pool_refusal(&hosts, arguments, bytes));
+    }
+    causes.extend(disk_refusal(arguments.disk, bytes));
+    Ok(causes)
+}
+
+/// `None`: the caller may not know.
+fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
+    let answer = block_on(host.client()?.ask("GET", path, None))?;
+    match answer.status {
+        404 => Ok(Some(false)),
+        400 | 403 | 422 => Ok(None),
+        _ => checked(answer).map(|_| Some(true)),
+    }
+}
+
+fn network_refusal(networks: &[VpsNetwork], chosen: Option<&str>, address: Option<IpAddr>) -> Option<String> {
+    let is_chosen = |network: &&VpsNetwork| chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name));
+    let mut candidates = networks.iter().filter(is_chosen).peekable();
+    if let Some(name) = chosen.filter(|_| candidates.peek().is_none()) {
+        return Some(format!("there is no network '{name}'; `palisade network list` shows them"));
+    }
+    let address = address.filter(|address| !candidates.any(|network| has(network, *address)))?;
+    Some(format!("no network has {address}; add one with `palisade network add`, or choose with --address"))
+}
+
+/// Only a lack of room in every pool that could be chosen is certain.
+fn pool_refusal(hosts: &[HostStorage], arguments: &Import, bytes: u64) -> Option<String> {
+    let is_chosen = |storage: &&HostStorage| {
+        let is_named =
+            |name: &String| storage.host.name.eq_ignore_ascii_case(name) || name.parse::<u64>().is_ok();
+        arguments.on.as_ref().is_none_or(is_named)
+    };
+    let mut pools = Vec::from_iter(hosts.iter().filter(is_chosen).flat_map(|storage| &storage.pools));
+    pools.retain(|pool| arguments.pool.as_ref().is_none_or(|name| pool.name.eq_ignore_ascii_case(name)));
+    let Some(most) = pools.iter().map(|pool| pool.free_bytes.unwrap_or(u64::MAX)).max() else {
+        return Some("no such host has such a pool; `palisade storage list` shows them".to_owned());
+    };
+    let [needed, free] = [bytes, most].map(bytes_in_words);
+    (most < bytes).then(|| {
+        format!("its files need {needed}, and the pool has {free} free; grow the pool, or use --exclude")
+    })
+}
+
+pub(super) fn disk_refusal(disk_bytes: Option<u64>, bytes: u64) -> Option<String> {
+    let disk = bytes_in_words(disk_bytes.filter(|size| *size < bytes)?);
+    let needed = bytes_in_words(bytes);
+    Some(format!("its files need {needed}, and the server's disk has {disk}; enlarge that, or use --exclude"))
+}
+
+pub(super) fn read_server(host: &Host, name: &str) -> Result<Vps, Failure> {
+    get(host, &format!("{}?usage=false", resource_path("vps", name)))
+}
+
+/// The primary address is the first.
+pub(super) fn addresses_of(vps: &Vps) -> Vec<IpAddr> {
+    let all = vps.nics.iter().flat_map(|card| &card.addresses);
+    all.filter_map(|held| held.address.split('/').next()?.parse().ok()).collect()
+}

@@ -1,0 +1,363 @@
+//! `--switch-off`: the last pass, the trial of the server, and then either the end of the old
+//! machine or its return. docs/internals/moving-in.md says what each interruption leaves.
+
+#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits, and takes signals")]
+
+use std::io::{self, Write};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow};
+use api_types::compute::{PatchVps, Point, PostVpsSnapshot, PostVpsStop, Vps, VpsTaskStarted};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::super::{exec, resource_path, shown, submit, submit_empty, switch, tasks};
+use super::guard::{Guard, START_TIME, Secrets, shared_address};
+use super::old_machine::OldMachine;
+use super::passes::{Source, advice_for_silent_copy};
+use super::script::GUARD_FOLDER;
+use super::survey::advice_for_lost;
+use super::trial::{Finding, Trial};
+use super::{Import, place};
+use crate::ask::{send, send_empty};
+use crate::print::{self, plain};
+use crate::table::all_pages;
+use crate::{Failure, Host, output};
+
+/// The snapshot that is test-booted before the switch, and then removed.
+const TEST_LABEL: &str = "before-switch";
+/// A server gets this long for its first answer, and three times what its test boot took.
+const LEAST_BOOT_TIME: Duration = Duration::from_secs(30);
+const MOST_BOOT_TIME: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// An old machine notices within this time that its server is there. It then returns sooner.
+const SIGHTING_TIME: Duration = Duration::from_secs(3);
+/// What a server has written in a failed trial is of no use, and the phones are waiting.
+const GRACE_SECONDS: u32 = 5;
+/// How long an old machine may take to serve again, or to fall silent, once it knows.
+const MAX_MACHINE_TIME: Duration = Duration::from_secs(60);
+/// The exit code of a program that Ctrl-C has ended.
+const INTERRUPTED: i32 = 130;
+
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+struct Switch<'a> {
+    host: &'a Host,
+    vps: &'a Vps,
+    source: Source<'a>,
+}
+
+/// Moves the phones to a server that has just had a pass from this source.
+pub(super) fn run(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<(), Failure> {
+    let host = &arguments.host;
+    let boot_limit = test_copy(host, vps, source)?;
+    // This pass leaves little for the one during which the phones are silent.
+    let source = source.ask_again()?;
+    let switch = Switch { host, vps, source };
+    switch.bring_changes(None)?;
+    listen_for_signals()?;
+    switch.tell_way_out();
+    let guard = switch.last_pass().map_err(|why| switch.await_return(&why))?;
+    if arguments.no_start {
+        guard.switch_off().map_err(|why| anyhow!("{}: {why}; see whether it serves", switch.old()))?;
+        return switch.await_silence();
+    }
+    let handed_over = guard.hand_over();
+    let is_reachable = handed_over.as_ref().map_or(!guard.shares_address, |is_reachable| *is_reachable);
+    drop(guard);
+    let passed = handed_over.map_err(|why| format!("{}: {why}", switch.old()));
+    match passed.and_then(|_| switch.try_server(boot_limit)) {
+        Ok(()) => switch.end_old_machine(is_reachable),
+        Err(why) => Err(switch.turn_back(&why, is_reachable)),
+    }
+}
+
+/// Finishes a switch whose command has ended while the server was being tried. It stops nothing,
+/// since the server may have been serving for long.
+pub(super) fn resume(arguments: &Import, vps: &Vps, old: &OldMachine) -> Result<(), Failure> {
+    let host = &arguments.host;
+    let name = plain(&vps.name);
+    let advice = format!("run `palisade server stop {name}`, after which a waiting old machine serves again");
+    let boot_limit = is_checked(vps).then_some(MOST_BOOT_TIME);
+    judge(host, vps, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
+    let is_told =
+        place::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && ring(host, vps, address));
+    if !is_told && old.order("off").is_err() {
+        let finding = format!("{name} serves, and no old machine waits for it");
+        return Err(Failure::Refused(format!(
+            "{finding}; a further pass needs `palisade server stop {name}` first"
+        )));
+    }
+    println!("{name} serves, and {} was told to switch off; keep it off", old.name());
+    Ok(())
+}
+
+fn is_checked(vps: &Vps) -> bool {
+    !["auto", "off"].contains(&vps.check.as_str())
+}
+
+/// Gives the server the check that its old machine passes, and boots a copy of it in isolation.
+/// Returns how long the server may take to its first answer; `None` if it has no check.
+fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Duration>, Failure> {
+    let path = resource_path("vps", &vps.name);
+    match source.facts.sip.filter(|_| vps.check == "auto") {
+        Some(sip) => {
+            submit(host, "PATCH", &path, &PatchVps { check: Some(sip.check()), ..PatchVps::default() })?
+        }
+        None if is_checked(vps) => {}
+        None => return Ok(None),
+    }
+    let find_snapshot = || {
+        let points: Vec<Point> = all_pages(host, &format!("{path}/points"), "")?;
+        Ok::<_, Failure>(points.into_iter().find(|point| point.keeper.as_deref() == Some(TEST_LABEL)))
+    };
+    let remove_snapshot = || submit_empty(host, "DELETE", &format!("{path}/snapshots/{TEST_LABEL}"));
+    let finish =
+        |started: VpsTaskStarted| tasks::wait_until_task_ends(host, &started.task.unwrap_or_default());
+    if find_snapshot()?.is_some() {
+        remove_snapshot()?;
+    }
+    finish(send(
+        host,
+        "POST",
+        &format!("{path}/snapshots"),
+        &PostVpsSnapshot { label: TEST_LABEL.to_owned() },
+    )?)?;
+    let point = find_snapshot()?.context("the snapshot for the test boot is gone")?;
+    let task =
+        send_empty(host, "POST", &format!("{}/check", resource_path("points", &point.id))).and_then(finish);
+    // The next switch removes one that is left.
+    drop(remove_snapshot());
+    let advice = advice_for_silent_copy(&plain(&vps.name));
+    let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", in_words(&failure))))?;
+    if task.answers_sip != Some(true) {
+        return Err(Failure::Refused(advice));
+    }
+    switch::print_test_boot_result(&task);
+    Ok(Some(MOST_BOOT_TIME.min(LEAST_BOOT_TIME + 3 * Duration::from_millis(task.duration_ms))))
+}
+
+impl Switch<'_> {
+    fn old(&self) -> String {
+        self.source.old.name()
+    }
+
+    fn name(&self) -> String {
+        plain(&self.vps.name)
+    }
+
+    /// Says in advance what helps if this command is killed.
+    fn tell_way_out(&self) {
+        let old = self.old();
+        let name = self.name();
+        let then = match shared_address(&self.source.facts, self.vps) {
+            Some(_) => format!("{old} then serves again by itself"),
+            None => format!("then run `touch {GUARD_FOLDER}/back` on {old}, unless that serves"),
+        };
+        say(&format!(
+            "the switch begins. If this command is cut off while {name} runs, repeat it to finish the move. To \
+             go back instead, run `palisade server stop {name}`; {then}"
+        ));
+    }
+
+    /// `closed_port`: the port on which nothing may listen any more.
+    fn bring_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
+        let (files, changes) = self.source.compare(self.host, &self.vps.name)?;
+        let old = self.old();
+        if let Some(port) = closed_port.filter(|port| files.state.listens_on(*port)) {
+            return Err(
+                anyhow!("{old} still listens for SIP on port {port}; stop that program yourself").into()
+            );
+        }
+        if !files.has("/etc/passwd") {
+            return Err(anyhow!("{old} lists no /etc/passwd, so it shows no whole system").into());
+        }
+        let lost = changes.lost_mounts.iter().map(|folder| {
+            plain(&format!("{folder} is no longer mounted on {old}; {}", advice_for_lost(folder)))
+        });
+        if !changes.lost_mounts.is_empty() {
+            return Err(anyhow!(Vec::from_iter(lost).join(". ")).into());
+        }
+        let (_, summary) = self.source.bring(self.host, &self.vps.name, changes)?;
+        say(&summary);
+        Ok(())
+    }
+
+    /// Stops the machine's services and brings the last changes. After an error they start again.
+    fn last_pass(&self) -> Result<Guard, String> {
+        let Source { old, facts, .. } = &self.source;
+        let waves = facts.units.stop_order(&facts.sip_processes()).waves;
+        let guard = Guard::start(old, facts, self.vps, &waves).map_err(|error| error.to_string())?;
+        let stopped = guard.await_stop(&is_interrupted);
+        need_no_signal()?;
+        stopped.map_err(|why| format!("{}: {why}", self.old()))?;
+        say(&format!("stopped the services of {}", self.old()));
+        let brought = self.bring_changes(facts.sip.map(|sip| sip.port()));
+        need_no_signal()?;
+        brought.map(|()| guard).map_err(|failure| in_words(&failure))
+    }
+
+    fn try_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
+        say(&format!("{} waits, and {} starts", self.old(), self.name()));
+        let start = format!("{}/start", resource_path("vps", &self.vps.name));
+        submit_empty(self.host, "POST", &start).map_err(|failure| in_words(&failure))?;
+        judge(self.host, self.vps, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
+    }
+
+    fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
+        let old = self.old();
+        if let Ok(vps) = place::read_server(self.host, &self.vps.name) {
+            output::push("servers", &vps);
+            say(&format!("{}, and has passed its check", shown::format_location(&vps)));
+        }
+        if is_reachable && self.source.old.order("off").is_ok() {
+            return self.await_silence();
+        }
+        let address = shared_address(&self.source.facts, self.vps);
+        if address.is_some_and(|address| ring(self.host, self.vps, address)) {
+            say(&format!("{old} was told to switch off, and answers no more; keep it off"));
+            return Ok(());
+        }
+        let name = self.name();
+        let advice = "power it off now, or it may return to the network";
+        Err(anyhow!("{name} serves, but {old} has not confirmed that it switches off; {advice}").into())
+    }
+
+    fn await_silence(&self) -> Result<(), Failure> {
+        let began = Instant::now();
+        while self.source.old.look().is_some() {
+            if MAX_MACHINE_TIME < began.elapsed() {
+                return Err(
+                    anyhow!("{} still answers a minute after it was told to switch off", self.old()).into()
+                );
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        say(&format!("{} was told to switch off, and answers no more; keep it off", self.old()));
+        Ok(())
+    }
+
+    /// Stops the server, upon which the old machine returns.
+    fn turn_back(&self, why: &str, is_reachable: bool) -> Failure {
+        let name = self.name();
+        say(&format!("{why}; so {name} stops, and {} returns", self.old()));
+        let form = PostVpsStop { grace_seconds: Some(GRACE_SECONDS), ..PostVpsStop::default() };
+        let stopped =
+            submit(self.host, "POST", &format!("{}/stop", resource_path("vps", &self.vps.name)), &form)
+                .and_then(|()| shown::wait_until_settled(self.host, &self.vps.name));
+        if let Err(failure) = stopped {
+            let advice = format!("{} returns only after `palisade server stop {name}`", self.old());
+            return anyhow!("{why}. {name} could not be stopped: {}; {advice}", in_words(&failure)).into();
+        }
+        if is_reachable {
+            // If this fails, the wait for its return says what to do.
+            drop(self.source.old.order("back"));
+        }
+        self.await_return(why)
+    }
+
+    /// The failure of the command, with what was then seen of the old machine.
+    fn await_return(&self, why: &str) -> Failure {
+        let old = self.old();
+        let port = self.source.facts.sip.map(|sip| sip.port());
+        let began = Instant::now();
+        while began.elapsed() < START_TIME + MAX_MACHINE_TIME {
+            let state = self.source.old.look().filter(|state| !state.has_guard);
+            if state.is_some_and(|state| port.is_none_or(|port| state.listens_on(port))) {
+                // Ctrl-C also ends ssh, and that may have been noticed first.
+                let why = need_no_signal().err().unwrap_or_else(|| why.to_owned());
+                return anyhow!(
+                    "{why}. The services of {old} are started again, and {} is stopped",
+                    self.name()
+                )
+                .into();
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        let advice = format!("run `touch {GUARD_FOLDER}/back` on its console, or reboot it");
+        anyhow!("{why}. {} is stopped, and {old} was not seen to serve again; {advice}", self.name()).into()
+    }
+}
+
+/// Follows a server until it has passed or failed its trial.
+fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
+    let name = plain(&vps.name);
+    let began = Instant::now();
+    let mut booted_at = None;
+    let mut has_asked_for_call = false;
+    loop {
+        let finding = place::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
+        if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= SIGHTING_TIME
+        {
+            need_no_signal()?;
+        }
+        match trial.see(finding, began.elapsed()) {
+            Some(Ok(())) if !is_interrupted() => return Ok(()),
+            Some(Err(lack)) => {
+                return Err(format!("{} s after its start, {name} {lack}", began.elapsed().as_secs()));
+            }
+            Some(Ok(())) | None => {}
+        }
+        if finding == Finding::Nearby && !std::mem::replace(&mut has_asked_for_call, true) {
+            say(&format!("{name} answers no stranger, so a phone must show that it serves; make a call now"));
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Has the server tell the guard to switch off. Returns whether the machine was seen to do so.
+fn ring(host: &Host, vps: &Vps, address: IpAddr) -> bool {
+    exec::run_script(host, &vps.name, &Secrets::of(vps).bell_script(address)).is_ok()
+}
+
+/// From here on the first signal turns the switch back, and only a second one ends the command.
+fn listen_for_signals() -> Result<(), Failure> {
+    let listen = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let _inside = runtime.enter();
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut hangup = signal(SignalKind::hangup())?;
+        let wait = async move {
+            loop {
+                tokio::select! {
+                    _ = interrupt.recv() => {}
+                    _ = terminate.recv() => {}
+                    // A terminal that closes may send this twice.
+                    _ = hangup.recv() => {
+                        IS_INTERRUPTED.store(true, Ordering::Relaxed);
+                        continue;
+                    }
+                }
+                if IS_INTERRUPTED.swap(true, Ordering::Relaxed) {
+                    std::process::exit(INTERRUPTED);
+                }
+            }
+        };
+        thread::Builder::new().spawn(move || runtime.block_on(wait))
+    };
+    Ok(listen().map(drop).context("listen for signals")?)
+}
+
+fn is_interrupted() -> bool {
+    IS_INTERRUPTED.load(Ordering::Relaxed)
+}
+
+fn need_no_signal() -> Result<(), String> {
+    if is_interrupted() { Err("the switch was interrupted".to_owned()) } else { Ok(()) }
+}
+
+fn in_words(failure: &Failure) -> String {
+    if let Failure::Failed(error) = failure { format!("{error:#}") } else { failure.to_string() }
+}
+
+/// Prints a line. Unlike `println!`, it does not end the switch if nobody reads it any more.
+fn say(line: &str) {
+    if output::is_json() {
+        _ = writeln!(io::stderr(), "{line}")
+    } else {
+        print::try_line(format_args!("{line}"))
+    }
+}
