@@ -74,6 +74,8 @@ pub(crate) struct Outcome {
     pub(crate) is_stale: bool,
     /// Rejected passwords of the source within a day.
     pub(crate) failures: u32,
+    /// No account has failed twice within the minute.
+    pub(crate) are_first: bool,
     /// The source has a quarter of the strikes that a minute allows.
     pub(crate) is_near: bool,
 }
@@ -138,6 +140,7 @@ impl BadRegistrations {
             may_be_forged: recent.is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
             failures: striker.sum(ALL, Span::Day, strike.at).all(),
+            are_first: striker.recent().all(|strike| !strike.is_repeated()),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),
         };
         // The leader's sum and the budgets of networks block whole addresses, so they get only

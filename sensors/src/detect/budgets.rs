@@ -23,7 +23,7 @@ use crate::policy::Policy;
 /// Highest limit of the first rule.
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// Factor on the budget of a source with a proven address that cannot be told from a guesser yet.
-pub(super) const LENIENCE: u32 = 2;
+pub(crate) const LENIENCE: u32 = 2;
 /// Past the shared budget, so many accounts may begin to fail at the port of a working phone,
 /// beside its second line.
 const FEW_NEW_LINES: usize = 7;

@@ -8,7 +8,7 @@ use sip::{Message, StartLine};
 use super::charge::Charge;
 use super::{Engine, Seen, Sighting};
 use crate::detect::bad_registrations::Outcome;
-use crate::detect::budgets::{SourceFacts, Triggered};
+use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
 use crate::detect::protected::Excuse;
 use crate::detect::reports::Place;
@@ -128,7 +128,7 @@ impl Engine {
         if let Some(triggered) = outcome.triggered {
             self.act_on(rejected, facts, (triggered, &outcome), findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
-            self.strangers_failed(rejected, (outcome.failures, strike.is_in_use), findings);
+            self.strangers_failed(rejected, (&outcome, strike.is_in_use), findings);
         }
     }
 
@@ -242,10 +242,11 @@ impl Engine {
     }
 
     /// An unknown source was rejected. If more of them fail than usual, each has only one try.
+    /// The dead lines of an office may come just before its phones, so a few wait for a success.
     fn strangers_failed(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        (failures, is_in_use): (u32, bool),
+        (outcome, is_in_use): (&Outcome, bool),
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
@@ -259,9 +260,17 @@ impl Engine {
         if is_news {
             self.alarm(rejected.place(), &charge, seen, findings);
         }
-        if if is_in_use { TRIES_OF_OWNERS } else { 1 } < failures {
-            self.charge(rejected.place(), Charge { evidence: Evidence::Proven, ..charge }, seen, findings);
+        let limit = 1 + if is_in_use { TRIES_OF_OWNERS } else { 1 };
+        if outcome.failures < limit {
+            return;
         }
+        let charge = Charge { evidence: Evidence::Proven, ..charge };
+        let may_be_start = outcome.are_first && rejected.attempt.kind == AttackKind::Register;
+        if may_be_start && outcome.failures < limit * LENIENCE {
+            return self.await_success(rejected.place(), charge, seen, findings);
+        }
+        let seen = self.stop_waiting((path, charge.rule), seen);
+        self.charge(rejected.place(), charge, seen, findings);
     }
 
     fn charge_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Charge {

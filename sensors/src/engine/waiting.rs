@@ -10,6 +10,7 @@ use log_format::time::Timestamp;
 
 use super::charge::Charge;
 use super::{Engine, Seen};
+use crate::detect::budgets::LENIENCE;
 use crate::detect::probes::{COMES_BACK, Monitoring};
 use crate::detect::protected::Neighbours;
 use crate::observation::Finding;
@@ -102,7 +103,7 @@ impl Engine {
     /// refuses without asking for a password because they were removed.
     pub(super) fn may_be_removed_lines(&mut self, path: Path, charge: &Charge, seen: Seen) -> bool {
         charge.attack == AttackKind::Register
-            && charge.count < self.setting.policy.limits.users.count.saturating_mul(2)
+            && charge.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
             && !self.has_business(path, seen)
             && self
                 .sources

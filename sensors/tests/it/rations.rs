@@ -1,7 +1,7 @@
 //! Honest sources that cannot be told from an attacker at first, each beside an attacker who
 //! imitates it.
 
-use std::net::SocketAddrV4;
+use std::net::{IpAddr, SocketAddrV4};
 use std::time::Duration;
 
 use log_format::event::{Rule, Sanction, Scope};
@@ -31,7 +31,8 @@ fn assert_spared(wire: &mut Wire, case: &str) {
     wire.end();
     assert_eq!(dropped(wire), [], "{case}");
     let strikes = wire.strikes(wire.now);
-    let halves: u32 = strikes.iter().map(|delta| 2 * delta.proven + delta.unproven).sum();
+    let of_source = strikes.iter().filter(|delta| delta.source == IpAddr::from(WHO));
+    let halves: u32 = of_source.map(|delta| 2 * delta.proven + delta.unproven).sum();
     assert!(halves < 20, "{case}: {strikes:?}");
 }
 
@@ -78,6 +79,27 @@ fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not
         assert!(guesses("REGISTER", NEVER, seconds) <= 30, "every {seconds} s");
     }
     assert_eq!(guesses("REGISTER", NEVER, 45), 15);
+}
+
+#[test]
+fn while_many_strangers_guess_a_few_dead_lines_still_wait_for_the_next_one() {
+    let under_attack = || {
+        let mut wire = line();
+        for network in 0..20 {
+            let from = SocketAddrV4::new([10, network, 0, 7].into(), 5060);
+            Ask { from, ..ask("REGISTER", 0, 700 + u16::from(network)) }.attempt(&mut wire, 401);
+        }
+        wire
+    };
+    let mut wire = under_attack();
+    start_gateway(&mut wire, 5060, (3, 1), Duration::from_millis(100));
+    assert_spared(&mut wire, "the gateway");
+    let guesses = |accounts: u16| {
+        turns_until_drop(&mut under_attack(), |wire, turn| {
+            ask("REGISTER", 5060, 100 + turn % accounts).attempt(wire, 401)
+        })
+    };
+    assert_eq!([1, NEVER].map(guesses), [2, 4]);
 }
 
 fn large_office() -> Wire {
