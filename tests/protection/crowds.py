@@ -15,7 +15,8 @@ from manual import PATIENCE, Trial
 from wire import Line
 
 PROXY, GATEWAY, OFFICE = "10.5.0.7", "10.6.0.7", "10.7.0.7"
-BUDGET_WITH_STANDING = 50
+IMITATOR = "10.8.0.7"
+BUDGET_WITH_STANDING, DEAD_LINES = 50, 20
 
 
 async def rows(trial, *words):
@@ -36,12 +37,19 @@ async def guess_behind(trial, proxy):
         await trial.register(proxy, 10 + number % 2, f"wrong{number}")
 
 
+async def start_dead_lines(line, count):
+    for room in range(count):
+        await line.register(str(900 + room), PATIENCE)
+
+
 async def gateway(trial):
     with Line(GATEWAY, SYSTEM) as line:
-        for account in range(10):
-            await trial.register(line, account, "removed")
+        await start_dead_lines(line, DEAD_LINES)
         await trial.register(line, 10)
-        trial.check("a gateway whose first ten lines are dead keeps the others", await is_spared(trial, line, 11))
+        trial.check("a gateway whose first twenty lines are dead keeps the others", await is_spared(trial, line, 11))
+    with Line(IMITATOR, SYSTEM) as line:
+        await start_dead_lines(line, DEAD_LINES + 1)
+        trial.check("a guesser who goes on is dropped", await within(PATIENCE, lambda: trial.host.drops(IMITATOR)))
 
 
 async def office(trial):
