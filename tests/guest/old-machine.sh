@@ -9,7 +9,7 @@ mirror=${DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: De
 source="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror:-http://deb.debian.org/debian} sid main"
 dates=$(apt-config dump Acquire::Check-Valid-Until Acquire::Check-Date)
 packages=systemd-sysv,dbus,udev,ifupdown,iproute2,procps,tzdata,cron,nftables
-packages+=,openssh-server,asterisk,mariadb-server,apache2,fail2ban,python3-systemd
+packages+=,rsync,openssh-server,asterisk,mariadb-server,apache2,fail2ban,python3-systemd
 
 unshare --mount --pid --mount-proc --kill-child mmdebstrap --mode=root --variant=apt --format=tar \
     --aptopt="$dates Acquire::Languages none;" --dpkgopt=force-unsafe-io --include="$packages" sid "$archive.new" "$source"

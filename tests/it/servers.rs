@@ -20,6 +20,7 @@ mod lab;
 mod life;
 mod limits;
 mod machines;
+mod moving_in;
 mod restic;
 mod safety;
 mod sites;

@@ -273,7 +273,7 @@ impl Files {
             set_apart(relative(path), &mut listing, &mut copy);
         }
         let mut pass = listing.pass_to(&copy);
-        // A name that is sent without the others, as in a renamed folder, would become a file of its own.
+        // A name that is sent alone, as in a renamed folder, would become a file of its own.
         for names in self.hard_links.values() {
             if names.iter().any(|name| pass.sent.contains(name)) {
                 pass.sent

@@ -147,8 +147,8 @@ impl Guard {
         }
     }
 
-    /// Has the machine leave the network. From then on, the end of this connection brings it back no
-    /// more. Returns whether it can still be reached, as through a second interface.
+    /// Has the machine leave the network. From then on, the end of this connection brings it back
+    /// no more. Returns whether it can still be reached, as through a second interface.
     pub(super) fn hand_over(&self) -> Result<bool, String> {
         let mut state = self.order("leave", "stopped", MAX_SILENCE);
         if state == "leaving" {

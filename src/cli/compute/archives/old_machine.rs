@@ -195,8 +195,8 @@ impl OldMachine {
         })
     }
 
-    /// Writes a tar archive of these paths. It fails after the archive's end if a file is missing in
-    /// it that could not be read.
+    /// Writes a tar archive of these paths. It fails after the archive's end if a file is missing
+    /// in it that could not be read.
     pub(super) fn pack(&self, paths: &BTreeSet<Vec<u8>>, out: &mut dyn Write) -> io::Result<()> {
         let mut names = Vec::new();
         for path in paths {
@@ -223,8 +223,8 @@ impl Ending {
         self.check_but(|_| false)
     }
 
-    /// Fails unless the script has done its work. `tar` and `find` also exit with 1 if a file changes
-    /// or goes meanwhile, and `tar` exits with 0 although it could not read one.
+    /// Fails unless the script has done its work. `tar` and `find` also exit with 1 if a file
+    /// changes or goes meanwhile, and `tar` exits with 0 although it could not read one.
     fn check_but(&self, mut is_explained: impl FnMut(&str) -> bool) -> io::Result<()> {
         let is_of_tool = |line: &&str| line.starts_with("tar: ") || line.starts_with("find: ");
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));

@@ -82,7 +82,7 @@ impl<'a> Source<'a> {
         Ok((files, changes))
     }
 
-    /// Makes the server's files equal to the machine's. Returns the answer, and what to tell the user.
+    /// Makes the server's files equal to the machine's. Returns the answer and a summary.
     pub(super) fn bring(
         &self,
         host: &Host,

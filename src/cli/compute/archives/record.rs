@@ -1,4 +1,4 @@
-//! What a pass leaves in its server for the later ones. The guest can change it, so it is untrusted.
+//! What a pass leaves in its server for the later ones. It is untrusted, like all of a guest.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
