@@ -55,6 +55,9 @@ pub enum ArchiveSession {
         vps: VpsId,
         /// Whether the archive has only changes, after the paths that are to be removed.
         has_changes: bool,
+        /// The size of the server's disk, which the files of the pass must fit.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        disk_bytes: Option<u64>,
     },
 }
 

@@ -140,6 +140,9 @@ pub enum SessionRequest {
     Migration(MigrationSession),
     /// Does what an order for a certificate needs root for.
     Certificate(CertificateSession),
+    /// Watches a running container until [`Frame::End`]. The session then ends with the code 0 if
+    /// its files and its services are as they were, and otherwise with 1.
+    Changes(VpsId),
 }
 
 impl SessionRequest {
@@ -147,6 +150,7 @@ impl SessionRequest {
     pub const fn vps(&self) -> Option<VpsId> {
         match self {
             Self::Exec(vps, _)
+            | Self::Changes(vps)
             | Self::Screen(vps)
             | Self::SetPassword(vps, _)
             | Self::Output { vps, .. }

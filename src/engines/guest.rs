@@ -11,6 +11,7 @@ mod managed;
 mod name_servers;
 mod network;
 mod own_keys;
+mod real_time;
 pub(crate) mod time_zone;
 
 use std::path::Path;
@@ -19,10 +20,12 @@ use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
 use self::config_files::{ConfigFiles, Entry};
-pub(crate) use self::fitting::fit_machine;
+pub(crate) use self::fitting::{PROXMOX_SETTINGS, adapted_files, fit_machine, list_adapted_files};
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
+pub(crate) use self::network::NETWORKD_FILE;
 pub(crate) use self::own_keys::withhold_keys;
+use crate::card_names::{self, CardNames, FormerCard};
 use crate::engine::VolumeSource;
 use crate::problem::IoContext;
 use crate::records;
@@ -70,9 +73,15 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
     if launch.command == before.command { Ok(()) } else { records::write(&draft.join(launch::FILE), &launch) }
 }
 
-/// Brings a container's name, name servers and time zone up to date. The container may be running.
+/// The cards of the machine that a container once was.
+pub(crate) fn former_cards(volume: &Path) -> Vec<FormerCard> {
+    let text = ConfigFiles::open(volume).map(|files| files.read_text(card_names::GUEST_FILE));
+    FormerCard::parse_all(&text.unwrap_or_default())
+}
+
+/// Brings a container's name, addresses, name servers and time zone up to date. It may be running.
 /// A failure is only logged, since a server must also start with a full pool or with odd files.
-pub(crate) fn update(volume: &Path, definition: &RunConfig) {
+pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &CardNames) {
     let warn = |result: Result<(), Problem>| {
         if let Err(problem) = result {
             tracing::warn!(server = %definition.name, "a file of the server is not up to date: {problem}");
@@ -83,6 +92,11 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig) {
         warn(hosts::update(&mut managed, definition));
         warn(name_servers::update(&mut managed, &definition.name_servers));
         warn(network::update_forwards(&managed.files, definition).doing("write the forwards"));
+        warn(
+            network::update_ifupdown_hook(&managed.files, definition, names)
+                .doing("write a hook for ifupdown"),
+        );
+        warn(real_time::set_aside(&managed.files).map(drop).doing("set real-time scheduling aside"));
         if let Some(zone) = time_zone::of_options(&definition.options) {
             warn(time_zone::update(&mut managed, zone));
         }

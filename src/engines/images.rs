@@ -3,11 +3,13 @@
 //! An image or a large template is unpacked once for each pool, as a [`Base`]. A server's draft is
 //! a snapshot of the result, and [`fill`] adds what belongs to that one server.
 
+mod acl_names;
 pub(crate) mod archive;
 mod attributes;
 pub(crate) mod catalogue;
 mod compression;
 pub(crate) mod export;
+mod findings;
 mod folder;
 mod forms;
 mod layer;

@@ -12,6 +12,7 @@
 pub(crate) mod attach;
 mod audio;
 mod cgroup;
+pub(crate) mod changes;
 mod config;
 mod groups;
 pub(crate) mod hang_up;
@@ -38,6 +39,7 @@ use log_format::ids::PointId;
 use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
+use crate::card_names::CardNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::{self, Link};
@@ -85,15 +87,18 @@ impl VpsEngine for Lxc {
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
-        crate::guest::update(volume, definition);
+        let names = CardNames::choose(&crate::guest::former_cards(volume), definition);
+        names.write(&place.folder)?;
+        crate::guest::update(volume, definition, &names);
         seccomp::write(place, volume)?;
         let first = FirstProcess::of(&launch)?;
         let port_lines = filter::lxc_lines(&place.name, definition);
-        let config = config::render(&place.name, definition, &first.launch, &config::Machine::probe())
-            + &config::text_of(
-                &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place), port_lines]
-                    .concat(),
-            );
+        let config =
+            config::render(&place.name, definition, &names, &first.launch, &config::Machine::probe())
+                + &config::text_of(
+                    &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place), port_lines]
+                        .concat(),
+                );
         let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
@@ -162,7 +167,14 @@ impl VpsEngine for Lxc {
         store.snapshot_paused(place.vps, point, pause, context)
     }
 
-    fn clean_up(&self, _: &InstanceDir) {}
+    /// LXC removes only the cards that it has made. One that was added later would answer for its
+    /// addresses until the kernel frees the container's network, while the server starts elsewhere.
+    fn clean_up(&self, place: &InstanceDir) {
+        let links = netlink::links().unwrap_or_default();
+        for port in filter::PortFiles(&place.folder).ports(&links) {
+            let _may_go_by_itself_meanwhile = ports::remove(port);
+        }
+    }
 
     fn boot_limit(&self) -> Duration {
         Duration::from_secs(10)
@@ -183,7 +195,7 @@ fn check_volume(volume: &Path) -> Result<Launch, Problem> {
 pub(crate) fn update_files(place: &InstanceDir, volume: &Path, definition: &RunConfig) {
     let config = fs::read_to_string(place.folder.join("config")).unwrap_or_default();
     let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
-    crate::guest::update(volume, &RunConfig { name, ..definition.clone() });
+    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &CardNames::read(&place.folder));
 }
 
 /// Leaves the monitor of a running container a fiftieth of a processor, which writes about a
@@ -217,6 +229,10 @@ impl Container {
         self.monitor.children().into_iter().find(|child| child.ids().last() == Some(&1))
     }
 
+    fn card_names(&self) -> CardNames {
+        CardNames::read(&self.place.folder)
+    }
+
     fn cgroups(&self) -> Option<Cgroups<'_>> {
         Cgroups::of(&self.monitor, &self.init()?)
     }
@@ -244,7 +260,10 @@ fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
 
 impl Guest for Container {
     fn state(&self) -> State {
-        let primary = self.in_network(network::cards).ok().and_then(|cards| cards.into_iter().next());
+        let primary = self
+            .in_network(|| network::cards(&self.card_names()))
+            .ok()
+            .and_then(|cards| cards.into_iter().next());
         State { mac: primary.map(|(_, mac)| mac), pause: None, is_outdated: self.is_outdated() }
     }
 
@@ -271,17 +290,17 @@ impl Guest for Container {
     }
 
     fn show_location(&self) -> Result<(), Problem> {
-        self.in_network(|| announcements::show_location(&network::cards()?))
+        self.in_network(|| announcements::show_location(&network::cards(&self.card_names())?))
     }
 
     fn announce(&self) -> Result<(), Problem> {
-        self.in_network(announcements::announce_addresses)
+        self.in_network(|| announcements::announce_addresses(&self.card_names()))
     }
 
     fn set_mac(&self, mac: Mac) -> Result<(), Problem> {
         self.watch_for_reboot()?;
         self.in_network(|| {
-            let primary = network::cards()?.into_iter().next();
+            let primary = network::cards(&self.card_names())?.into_iter().next();
             announcements::show_location(&[(
                 primary.ok_or_else(|| failed("the server has no interface"))?.0,
                 mac,

@@ -32,8 +32,9 @@ use std::net::IpAddr;
 
 use engine_protocol::NicConfig;
 use ipnet::IpNet;
-use log_format::event::{Mac, Nic, Problem, VpsSpec};
+use log_format::event::{Mac, Problem, VpsSpec};
 
+use crate::card_names::CardNames;
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
@@ -78,12 +79,11 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
 
 /// The names and MAC addresses of a container's network cards, the primary one first. They are read
 /// over netlink, since the container could fake its own /sys.
-pub(crate) fn cards() -> Result<Vec<(String, Mac)>, Problem> {
+pub(crate) fn cards(names: &CardNames) -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().doing("read the card's MAC address")?;
-    let card =
-        |link: &netlink::Link| Some((link.name.strip_prefix(Nic::PREFIX)?.parse::<u8>().ok()?, link.mac?));
+    let card = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));
     let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
     cards.sort_by_key(|(number, _)| *number);
-    let named = |(number, mac)| (Nic::name_of(number), mac);
+    let named = |(number, mac)| (names.name_of(number), mac);
     Ok(cards.into_iter().take(VpsSpec::MAX_NICS).map(named).collect())
 }

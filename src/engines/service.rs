@@ -13,6 +13,7 @@ mod audio;
 mod busiest;
 mod capacity;
 mod certificates;
+mod changes;
 mod checks;
 mod connection;
 mod counters;

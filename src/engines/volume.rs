@@ -5,6 +5,7 @@ pub(crate) mod files;
 pub(crate) mod launch;
 pub(crate) mod password;
 pub(crate) mod root;
+pub(crate) mod systemd;
 
 /// The folder in a volume that holds the container's root file system.
 pub(crate) const ROOTFS: &str = "rootfs";

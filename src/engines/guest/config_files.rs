@@ -76,6 +76,11 @@ impl ConfigFiles {
         self.0.read_text(path)
     }
 
+    /// Whether a path leads to anything. Links are followed inside the container.
+    pub(super) fn exists(&self, path: &str) -> bool {
+        self.0.exists(path)
+    }
+
     /// Whether two paths lead to one file.
     pub(super) fn is_same_file(&self, one: &str, other: &str) -> bool {
         self.0.is_same_file(Path::new(one), Path::new(other))

@@ -1,19 +1,23 @@
 //! Sets aside what the root of a machine has and a container cannot have, and lists each change.
 //! It can be repeated. docs/internals/moving-in.md has the reasons.
 
+mod adapted;
 mod cards;
 mod mounts;
+mod names;
 mod units;
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use engine_protocol::Arrival;
 use log_format::event::{Mac, Problem};
 
+pub(crate) use self::adapted::{adapted_files, list_adapted_files};
 use super::config_files::{ConfigFiles, Entry};
 use super::managed::ManagedFiles;
-use super::{name_servers, network};
+use super::{name_servers, network, real_time};
+use crate::card_names::{self, FormerCard};
 use crate::problem::IoContext;
 
 /// The folder in the guest that keeps the original of each changed file, under its path.
@@ -26,8 +30,11 @@ const COMMENT: &str = "# Set aside by Palisade: ";
 const MAX_CHANGES: usize = 100;
 const MAX_CHANGE_CHARACTERS: usize = 300;
 /// The settings of a container, in an archive of `vzdump`.
-const PROXMOX_SETTINGS: &str = "etc/vzdump/pct.conf";
+pub(crate) const PROXMOX_SETTINGS: &str = "etc/vzdump/pct.conf";
 const CLOUD_INIT_SWITCH: &str = "etc/cloud/cloud-init.disabled";
+/// The errors of a write to a path at which the guest has something unusual.
+const ODD_FILE_ERRORS: [ErrorKind; 3] =
+    [ErrorKind::AlreadyExists, ErrorKind::IsADirectory, ErrorKind::NotADirectory];
 
 struct Fitting<'a> {
     files: &'a ConfigFiles,
@@ -48,6 +55,7 @@ pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
     let mut fitting = Fitting { files: &managed.files, changes: Vec::new(), unlisted: 0 };
+    fitting.attempt("interfaces", names::keep).doing(ACTION)?;
     let found = fitting.fit().doing(ACTION)?;
     if fitting.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
         fitting.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).doing(ACTION)?;
@@ -92,13 +100,41 @@ fn with_proxmox_settings(arrival: Arrival, settings: &str) -> Arrival {
 
 impl Fitting<'_> {
     fn fit(&mut self) -> io::Result<cards::Found> {
-        mounts::fit(self)?;
-        units::fit(self)?;
-        let found = cards::fit(self)?;
-        for path in network::keep_managers_off_cards(self.files)? {
-            self.note(path, "now leaves the interfaces to Palisade");
-        }
+        self.attempt("mounts", mounts::fit)?;
+        self.attempt("units", |fitting| {
+            if real_time::set_aside(fitting.files)? {
+                fitting.note(
+                    real_time::FILE,
+                    "added, so that a service which asks for real-time scheduling starts",
+                );
+            }
+            units::fit(fitting)
+        })?;
+        let former = FormerCard::parse_all(&self.files.read_text(card_names::GUEST_FILE));
+        let primary = former.first().map(|card| card.name.as_str());
+        let found = self.attempt("interfaces", |fitting| cards::fit(fitting, primary))?;
+        let written = self.attempt("network managers", |fitting| {
+            network::keep_managers_off_cards(fitting.files, &former)
+        })?;
+        written.iter().for_each(|path| self.note(path, "now leaves the interfaces to Palisade"));
+        adapted::note_accounts(self);
         Ok(found)
+    }
+
+    /// Lists a step that has failed at an odd file, such as a link to nothing in a folder's place.
+    /// The test boot then shows whether that matters.
+    fn attempt<T: Default>(
+        &mut self,
+        subject: &str,
+        step: impl FnOnce(&mut Self) -> io::Result<T>,
+    ) -> io::Result<T> {
+        match step(self) {
+            Err(error) if ODD_FILE_ERRORS.contains(&error.kind()) => {
+                self.note("etc", &format!("the settings of its {subject} are NOT ALL ADAPTED: {error}"));
+                Ok(T::default())
+            }
+            outcome => outcome,
+        }
     }
 
     fn note(&mut self, path: &str, what: &str) {
@@ -141,6 +177,7 @@ impl Fitting<'_> {
 
     fn finish(mut self) -> io::Result<Vec<String>> {
         self.changes.extend((self.unlisted != 0).then(|| format!("and {} more", self.unlisted)));
+        self.changes.extend(adapted::summary(self.files));
         if !self.changes.is_empty() {
             let text = Entry::text(self.changes.join("\n") + "\n");
             self.files.write(&format!("{ORIGINALS}/{CHANGES_FILE}"), &text, 0o644)?;

@@ -3,20 +3,32 @@
 use std::io;
 
 use engine_protocol::RunConfig;
+use log_format::event::Nic;
 
 use super::config_files::{ConfigFiles, Entry};
+use crate::card_names::{CardNames, FormerCard};
 
 const FORWARDS_FILE: &str = "etc/palisade/forwards";
 const FORWARDS_HEADING: &str =
     "# Palisade writes this file. A forward is: protocol, ports here, ports outside.\n";
 const NETWORK_MANAGER_FILE: &str = "etc/NetworkManager/conf.d/90-palisade.conf";
-const NETWORK_MANAGER_SETTINGS: &str = "\
-# Palisade sets the addresses and routes of these cards.
-[keyfile]
-unmanaged-devices+=interface-name:eth*
-";
+const NETWORK_MANAGER_HEADING: &str = "# Palisade sets the addresses and routes of these cards.\n[keyfile]\n";
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
-const DHCPCD_LINE: &str = "denyinterfaces eth*\n";
+/// systemd-networkd takes the first file that matches a card, so this one wins over the image's.
+pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
+/// What matches all cards but those with a former name.
+const USUAL_NAMES: &str = "eth*";
+const IFUPDOWN_SETTINGS: &str = "etc/network/interfaces";
+const IFUPDOWN_HOOK: &str = "etc/network/if-pre-up.d/000palisade";
+/// With `static` or `dhcp`, ifupdown sets the addresses, and would fail if they were there already.
+/// The hook cannot ask for `manual`, since ifupdown2 gives it the method of the interface before.
+const IFUPDOWN_HOOK_START: &str = "\
+#!/bin/sh
+# Palisade writes this file. ifdown removes the server's addresses and routes, and this puts them back.
+case $METHOD in static | dhcp) exit 0 ;; esac
+exec 2>/dev/null
+case $IFACE in
+";
 
 /// A server without forwards has no such file, also if it is the copy of one that has.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
@@ -44,16 +56,59 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
     if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }
 }
 
-/// Keeps NetworkManager and dhcpcd from clearing the cards of a new container, and returns the
-/// files that say so. An image has its file for systemd-networkd already.
-pub(super) fn keep_managers_off_cards(files: &ConfigFiles) -> io::Result<Vec<&'static str>> {
+/// Makes `ifup` give each card its present addresses and default routes.
+pub(super) fn update_ifupdown_hook(
+    files: &ConfigFiles,
+    definition: &RunConfig,
+    names: &CardNames,
+) -> io::Result<()> {
+    if !files.exists(IFUPDOWN_SETTINGS) {
+        return Ok(());
+    }
+    let mut script = IFUPDOWN_HOOK_START.to_owned();
+    for card in definition.cards() {
+        let name = names.name_of(card.number);
+        script += &format!("{name})\n    ip link set dev {name} up\n");
+        for given in definition.addresses().filter(|given| given.number == card.number) {
+            let options = if given.gateway.is_ipv4() { "broadcast +" } else { "nodad" };
+            script += &format!("    ip address add {} {options} dev {name}\n", given.address);
+        }
+        for given in definition.default_routes().filter(|given| given.number == card.number) {
+            let on_link = if given.address.contains(&given.gateway) { "" } else { " onlink" };
+            script += &format!("    ip route add default via {} dev {name}{on_link}\n", given.gateway);
+        }
+        script += "    ;;\n";
+    }
+    let wanted = Entry::text(script + "esac\nexit 0\n");
+    if files.entry(IFUPDOWN_HOOK) == wanted { Ok(()) } else { files.write(IFUPDOWN_HOOK, &wanted, 0o755) }
+}
+
+/// Keeps NetworkManager, dhcpcd and systemd-networkd from clearing the cards of a new container.
+/// Returns the files that it has written. An image has its file for systemd-networkd already, which
+/// only lacks the former names.
+pub(super) fn keep_managers_off_cards(
+    files: &ConfigFiles,
+    former: &[FormerCard],
+) -> io::Result<Vec<&'static str>> {
+    let former_names =
+        former.iter().map(|card| card.name.as_str()).filter(|name| !name.starts_with(Nic::PREFIX));
+    let names = Vec::from_iter([USUAL_NAMES].into_iter().chain(former_names));
     let mut wanted = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {
-        wanted.push((NETWORK_MANAGER_FILE, NETWORK_MANAGER_SETTINGS.to_owned()));
+        let devices = names.join(";interface-name:");
+        let text = format!("{NETWORK_MANAGER_HEADING}unmanaged-devices+=interface-name:{devices}\n");
+        wanted.push((NETWORK_MANAGER_FILE, text));
     }
-    let settings = files.read_text(DHCPCD_FILE);
-    if !settings.is_empty() && !settings.starts_with(DHCPCD_LINE) {
-        wanted.push((DHCPCD_FILE, format!("{DHCPCD_LINE}{settings}")));
+    let dhcpcd = files.read_text(DHCPCD_FILE);
+    let denial = format!("denyinterfaces {}\n", names.join(" "));
+    if !dhcpcd.is_empty() && !dhcpcd.starts_with(&denial) {
+        wanted.push((DHCPCD_FILE, denial + &dhcpcd));
+    }
+    let networkd = files.read_text(NETWORKD_FILE);
+    let with_names =
+        networkd.replace(&format!("Name={USUAL_NAMES}\n"), &format!("Name={}\n", names.join(" ")));
+    if with_names != networkd {
+        wanted.push((NETWORKD_FILE, with_names));
     }
     wanted
         .into_iter()

@@ -10,11 +10,11 @@ use std::path::Path;
 use rustix::fs::{XattrFlags, lgetxattr, llistxattr, lsetxattr};
 use rustix::io::Errno;
 
+use super::acl_names::AclNames;
 use super::layer::Role;
 use super::tar::bad_data;
 use crate::engine::{FIRST_ID, IDS};
 use crate::problem::quoted;
-use crate::volume::accounts::Accounts;
 
 pub(super) const ACCESS_ACL: &str = "system.posix_acl_access";
 pub(super) const DEFAULT_ACL: &str = "system.posix_acl_default";
@@ -115,7 +115,7 @@ fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     // Any user of a server can set capabilities for a user namespace of their own. Those must not
     // come to hold in the whole container.
     let named = value.get(20..).and_then(|root| root.try_into().ok()).map(u32::from_le_bytes);
-    let root = named.filter(|root| role == Role::Server && *root < IDS).unwrap_or(0);
+    let root = named.filter(|root| role.is_whole_server() && *root < IDS).unwrap_or(0);
     rewritten.extend((FIRST_ID + root).to_le_bytes());
     Ok(rewritten)
 }
@@ -160,38 +160,112 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
     [ACCESS_ACL, DEFAULT_ACL].into_iter().filter_map(text).collect()
 }
 
-/// Converts an ACL such as `user::rwx,group:adm:r-x,…` into the value of its attribute.
-pub(super) fn parse_acl(text: &str, accounts: &Accounts) -> io::Result<Vec<u8>> {
-    let lines = text.split([',', '\n']).map(|line| line.split('#').next().unwrap_or_default().trim());
-    let parse = |line| {
-        parse_rule(line, accounts).ok_or_else(|| {
-            bad_data(format!("its ACL has the rule {}, which fits no account of the image", quoted(line)))
-        })
-    };
-    let mut rules = lines.filter(|line| !line.is_empty()).map(parse).collect::<io::Result<Vec<_>>>()?;
+/// The value of an ACL's attribute, and the rules that it lacks since they fit nobody.
+pub(super) struct FittedAcl {
+    pub(super) value: Vec<u8>,
+    /// Each as a clause, such as `its ACL has the rule 'user:70000:r--', which fits no account`.
+    pub(super) lost_rules: Vec<String>,
+}
+
+impl FittedAcl {
+    /// Takes an ACL such as `user::rwx,group:adm:r-x,…`.
+    pub(super) fn of_text(text: &str, names: &AclNames) -> Self {
+        let mut rules = Vec::new();
+        let mut lost_rules = Vec::new();
+        let lines = text.split([',', '\n']).map(|line| line.split('#').next().unwrap_or_default().trim());
+        for line in lines.filter(|line| !line.is_empty()) {
+            let why = match parse_rule(line, names) {
+                Some((TAG_NAMED_USER | TAG_NAMED_GROUP, IDS.., _)) => "whose id no container has",
+                Some(rule) => {
+                    rules.push(rule);
+                    continue;
+                }
+                None => names.why_unknown(),
+            };
+            lost_rules.push(format!("its ACL has the rule {}, {why}", quoted(line)));
+        }
+        Self { value: acl_of(rules), lost_rules }
+    }
+
+    /// Takes the value of an attribute. A damaged one stays as it is, and is refused when it is set.
+    pub(super) fn of_value(value: Vec<u8>, names: &AclNames) -> Self {
+        let attribute = [(ACCESS_ACL.to_owned(), value)];
+        let text = acls_as_text(&attribute).pop().map(|(_, text)| text).unwrap_or_default();
+        let fitted = Self::of_text(&text, names);
+        let [(_, value)] = attribute;
+        if fitted.lost_rules.is_empty() { Self { value, ..fitted } } else { fitted }
+    }
+
+    /// The bits of a mode that the ACL gives to the file's own group.
+    pub(super) fn group_bits(&self) -> u32 {
+        let rules = self.value.strip_prefix(&ACL_VERSION).unwrap_or_default().as_chunks::<8>().0;
+        let of_group = |&[tag_low, tag_high, permissions, ..]: &[u8; 8]| {
+            (u16::from_le_bytes([tag_low, tag_high]) == TAG_OWNING_GROUP)
+                .then_some(u32::from(permissions & 7) << 3)
+        };
+        rules.iter().find_map(of_group).unwrap_or(0)
+    }
+}
+
+/// The value of the attribute with these tags, ids and permissions.
+fn acl_of(mut rules: Vec<(u16, u32, u16)>) -> Vec<u8> {
     // The kernel wants the rules of an ACL sorted by tag, and then by id.
     rules.sort_unstable();
     let mut acl = ACL_VERSION.to_vec();
     for (tag, id, permissions) in rules {
         acl.extend(tag.to_le_bytes().into_iter().chain(permissions.to_le_bytes()).chain(id.to_le_bytes()));
     }
-    Ok(acl)
+    acl
 }
 
 /// The tag, id and permissions of one rule. bsdtar adds the id of a name as a fourth field.
-fn parse_rule(line: &str, accounts: &Accounts) -> Option<(u16, u32, u16)> {
+fn parse_rule(line: &str, names: &AclNames) -> Option<(u16, u32, u16)> {
     let mut fields = line.split(':');
     let (kind, name, letters) = (fields.next()?, fields.next()?, fields.next()?);
     let number = fields.next().unwrap_or(name).parse().ok();
     let (tag, id) = match (kind, name) {
         ("user", "") => (TAG_OWNER, u32::MAX),
-        ("user", _) => (TAG_NAMED_USER, number.or_else(|| Some(accounts.user(name)?.uid))?),
+        ("user", _) => (TAG_NAMED_USER, number.or_else(|| names.user(name))?),
         ("group", "") => (TAG_OWNING_GROUP, u32::MAX),
-        ("group", _) => (TAG_NAMED_GROUP, number.or_else(|| accounts.group_id(name))?),
+        ("group", _) => (TAG_NAMED_GROUP, number.or_else(|| names.group(name))?),
         ("mask", _) => (TAG_MASK, u32::MAX),
         ("other", _) => (TAG_OTHERS, u32::MAX),
         _ => return None,
     };
     let bits = PERMISSIONS.into_iter().filter(|(letter, _)| letters.contains(*letter));
     Some((tag, id, bits.map(|(_, bit)| bit).sum()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::volume::accounts::Accounts;
+
+    const RULES: &str =
+        "user::rw-,user:anna:r--,user:70000:rw-,user:33:r--,group::r--,group:adm:r--,mask::rw-,other::---";
+
+    fn named_rules(acl: &FittedAcl) -> String {
+        let (_, text) = acls_as_text(&[(ACCESS_ACL.to_owned(), acl.value.clone())]).remove(0);
+        Vec::from_iter(text.lines().filter(|rule| !rule.contains("::"))).join(",")
+    }
+
+    #[test]
+    fn a_name_of_the_proxmox_host_gives_no_right_to_its_namesake_in_the_container() {
+        let table =
+            |path: &str| if path == "etc/passwd" { "anna:x:1001:1::/:" } else { "adm:x:9:" }.to_owned();
+        let own = FittedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
+        assert_eq!(named_rules(&own), "user:33:r--,user:1001:r--,group:9:r--");
+        assert_eq!(own.lost_rules, ["its ACL has the rule 'user:70000:rw-', whose id no container has"]);
+
+        let dumped = FittedAcl::of_text(RULES, &AclNames::ProxmoxHost);
+        assert_eq!(named_rules(&dumped), "user:33:r--,group:4:r--");
+        assert_eq!((dumped.lost_rules.len(), dumped.group_bits()), (2, 0o040));
+    }
+
+    #[test]
+    fn an_attribute_loses_only_the_rules_whose_ids_no_container_has() {
+        let value = acl_of(vec![(TAG_OWNER, u32::MAX, 6), (TAG_NAMED_USER, 7, 4), (TAG_NAMED_GROUP, IDS, 4)]);
+        let fitted = FittedAcl::of_value(value, &AclNames::ProxmoxHost);
+        assert_eq!((named_rules(&fitted).as_str(), fitted.lost_rules.len()), ("user:7:r--", 1));
+    }
 }

@@ -21,11 +21,11 @@ use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, quoted};
-use crate::records;
 use crate::stores::{DISK, RAW_DISK};
-use crate::volume::ROOTFS;
 use crate::volume::launch::{self, Launch, REPORTS_MARKER};
 use crate::volume::root::{Access, Root};
+use crate::volume::{ROOTFS, systemd};
+use crate::{guest, records};
 
 /// The name of the temporary folder in a draft for an archive's files or a download.
 const SCRATCH_FOLDER: &str = "scratch";
@@ -64,7 +64,8 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
                 Form::RootFileSystem(inner) => {
                     refuse_tag(source)?;
                     let root = Root::create(&draft.join(ROOTFS))?;
-                    copy_folder(source, top, &inner, &root, context)?;
+                    let adapted = copy_folder(source, top, &inner, &root, context)?;
+                    guest::list_adapted_files(draft, adapted)?;
                     prepare_system(&root)?
                 }
                 Form::Export(_) => {
@@ -121,7 +122,7 @@ fn unpack_archive(
     let unpacker = with_decompressed(archive, source.reader, context, |plain| {
         Unpacker::run(plain, Role::Whole, &files, &mut room, context)
     })?;
-    let (inner, launch) = match recognise(&scratch)? {
+    let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
         Form::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),
         Form::RootFileSystem(inner) => (inner, None),
         Form::Export(inner) => {
@@ -131,9 +132,10 @@ fn unpack_archive(
     refuse_tag(source)?;
     let (unpacked, rootfs) = (scratch.join(inner), draft.join(ROOTFS));
     let root = Root::open(&unpacked)?;
-    unpacker.finish(&root)?;
+    let adapted = unpacker.finish(&root)?;
     let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
     moved.doing("move the image's files into the volume")?;
+    guest::list_adapted_files(draft, adapted)?;
     launch.map_or_else(|| prepare_system(&root), |launch| launch_as_image(launch, &root))
 }
 
@@ -190,7 +192,7 @@ fn copy_folder(
     inner: &Path,
     root: &Root,
     context: &CallContext,
-) -> Result<(), Problem> {
+) -> Result<Vec<String>, Problem> {
     let pack = |archive: &mut PipedArchive| {
         let system = folder::open(&records::path_of(top).join(inner).join("."));
         folder::pack(&system.map_err(|error| image_problem("read the image", error))?, archive, context)
@@ -200,12 +202,12 @@ fn copy_folder(
 
 type PipedArchive = Writer<BufWriter<PipeWriter>>;
 
-/// Unpacks what `pack` writes in another thread.
+/// Unpacks what `pack` writes in another thread. Returns a line for each change to a file.
 pub(super) fn copy_files(
     root: &Root,
     context: &CallContext,
     pack: impl FnOnce(&mut PipedArchive) -> Result<(), Problem> + Send,
-) -> Result<(), Problem> {
+) -> Result<Vec<String>, Problem> {
     let (input, output) = io::pipe().doing("copy the image")?;
     let pack = move || {
         let mut archive = Writer(BufWriter::with_capacity(BUFFER_BYTES, output));
@@ -286,7 +288,7 @@ fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
 pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
     let found =
         root.find(Path::new(INIT), OFlags::empty()).and_then(|found| records::reopen_regular_file(&found));
-    let version = systemd_version(&found.and_then(records::contents).unwrap_or_default());
+    let version = systemd::version_of(&found.and_then(records::contents).unwrap_or_default());
     let has_cgroup_v1 =
         || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
     version.filter(|version| *version < FIRST_SYSTEMD_FOR_CGROUP_V2 && !has_cgroup_v1()).map_or(Ok(()), |version| {
@@ -295,13 +297,6 @@ pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
              {FIRST_SYSTEMD_FOR_CGROUP_V2} or newer, or run this system as a virtual machine"
         )))
     })
-}
-
-/// The version that the program systemd prints at a boot, or that of its library.
-fn systemd_version(program: &[u8]) -> Option<u32> {
-    let text = String::from_utf8_lossy(program.strip_prefix(b"\x7fELF")?);
-    let after = ["libsystemd-shared-", "systemd "].into_iter().flat_map(|start| text.split(start).skip(1));
-    after.filter_map(|rest| rest.get(..3)?.parse().ok()).max()
 }
 
 /// Whether a folder has a `/sbin/init`, with links resolved as in a container.
@@ -333,17 +328,5 @@ impl Read for ReportingFile<'_> {
         self.done_bytes += length as u64;
         self.context.report(self.done_bytes, Some(self.total_bytes));
         Ok(length)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_version_of_systemd_is_read_from_its_program() {
-        assert_eq!(systemd_version(b"\x7fELF\0systemd is\0systemd 219 running in %ssystem mode"), Some(219));
-        assert_eq!(systemd_version(b"\x7fELF\0libsystemd-shared-252.so\0since systemd 209"), Some(252));
-        assert_eq!(systemd_version(b"#!/bin/sh\n# unlike systemd 219"), None);
     }
 }

@@ -3,23 +3,29 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
-use std::io::{self, Read};
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use log_format::event::Problem;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, mknodat, utimensat};
+use rustix::io::Errno;
 
+use super::acl_names::AclNames;
+use super::attributes::{ACCESS_ACL, FittedAcl};
+use super::findings::Findings;
 use super::room::Room;
 use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
 use super::{attributes, image_problem};
 use crate::context::CallContext;
 use crate::engine::IDS;
+use crate::guest::PROXMOX_SETTINGS;
 use crate::problem::quoted;
 use crate::records;
 use crate::volume::accounts::Accounts;
+use crate::volume::files::NOBODY;
 use crate::volume::root::{Access, Root};
 
 /// Maximum bytes of the paths and ACLs of one archive that stay in memory until its end.
@@ -30,6 +36,8 @@ pub(super) const MAX_DEPTH: usize = 128;
 const PIECE_BYTES: usize = 256 << 10;
 /// The set-user-id and set-group-id bits of a mode.
 const SET_ID_BITS: u32 = 0o6000;
+const SET_USER_ID_BIT: u32 = 0o4000;
+const GROUP_BITS: u32 = 0o070;
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &[u8] = b".wh..opq";
 
@@ -38,12 +46,26 @@ const OPAQUE_WHITEOUT: &[u8] = b".wh..opq";
 pub(super) enum Role {
     /// A layer: the caller checks its digest, and its whiteouts remove files of lower layers.
     Layer,
-    /// Any other archive. An owner outside the containers' id range is reported only by
-    /// [`Unpacker::finish`], since owners do not matter if the archive turns out to hold an OCI
-    /// layout.
+    /// Any other archive of an image.
     Whole,
-    /// An exported server or a machine that moves in, whose folders, links and pipes keep their times too.
+    /// An exported server.
     Server,
+    /// A machine that moves in.
+    Machine,
+}
+
+impl Role {
+    /// Whether the archive's folders, links and pipes keep their times, and its capabilities their
+    /// user namespaces.
+    pub(super) const fn is_whole_server(self) -> bool {
+        matches!(self, Self::Server | Self::Machine)
+    }
+
+    /// Whether an entry that no container can have is changed or left out. Layers and exports were
+    /// made for containers, so such an entry refuses them.
+    const fn adapts(self) -> bool {
+        matches!(self, Self::Whole | Self::Machine)
+    }
 }
 
 /// Unpacks one archive.
@@ -62,10 +84,18 @@ pub(super) struct Unpacker<'a> {
     /// folder's time.
     times: Vec<(PathBuf, Duration)>,
     remembered_bytes: usize,
-    /// The first entry whose owner is outside the containers' id range.
-    foreign_entry: Option<PathBuf>,
+    findings: Findings,
+    is_from_vzdump: bool,
     /// How many attributes the pool could not store.
     lost_attributes: u64,
+}
+
+/// An entry that exists by now, but lacks its contents and its attributes.
+struct Created {
+    path: PathBuf,
+    /// Open if it is a plain file.
+    file: Option<File>,
+    mode: u32,
 }
 
 enum Acl {
@@ -73,8 +103,8 @@ enum Acl {
     Attribute(Vec<u8>),
 }
 
-/// Unpacks an uncompressed archive of a root file system.
-pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<(), Problem> {
+/// Unpacks an uncompressed archive of a root file system. Returns what [`Unpacker::finish`] does.
+pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<Vec<String>, Problem> {
     Unpacker::run(source, Role::Whole, root, &mut Room::around(root)?, context)?.finish(root)
 }
 
@@ -90,7 +120,8 @@ impl<'a> Unpacker<'a> {
             acls: Vec::new(),
             times: Vec::new(),
             remembered_bytes: 0,
-            foreign_entry: None,
+            findings: Findings::default(),
+            is_from_vzdump: false,
             lost_attributes: 0,
         }
     }
@@ -106,82 +137,114 @@ impl<'a> Unpacker<'a> {
         let mut unpacker = Self::new(role, root, room, context);
         let mut archive =
             Reader::new(source, if role == Role::Layer { Ending::Verified } else { Ending::Marked });
-        while let Some(entry) =
-            archive.next_entry().map_err(|error| image_problem("read the image", error))?
-        {
-            context.check()?;
-            unpacker.add(&entry, &mut archive).map_err(|error| entry_problem(&entry.path, error))?;
+        let outcome = unpacker.add_all(&mut archive);
+        if outcome.is_err() {
+            unpacker.with_refusals(outcome)?;
         }
         Ok(unpacker)
     }
 
-    /// Sets the ACLs and the remaining times. `system` is the root file system whose accounts they name.
-    pub(super) fn finish(mut self, system: &Root) -> Result<(), Problem> {
-        if let Some(path) = &self.foreign_entry {
-            return Err(entry_problem(path, bad_data(format!("its owner is not below {IDS}"))));
+    fn add_all(&mut self, archive: &mut Reader<impl Read>) -> Result<(), Problem> {
+        while let Some(entry) =
+            archive.next_entry().map_err(|error| image_problem("read the image", error))?
+        {
+            self.context.check()?;
+            self.add(&entry, archive).map_err(|error| entry_problem(&entry.path, error))?;
         }
-        let accounts = Accounts::of_image(system);
+        Ok(())
+    }
+
+    /// Fails if `outcome` has failed or an entry was refused, and then names all causes.
+    pub(super) fn with_refusals<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
+        self.findings.join(outcome)
+    }
+
+    /// Sets the ACLs and the remaining times, and fails if any entry was refused. `system` is the
+    /// root file system whose accounts they name. Returns a line for each change to an entry.
+    pub(super) fn finish(mut self, system: &Root) -> Result<Vec<String>, Problem> {
+        let names = if self.is_from_vzdump {
+            AclNames::ProxmoxHost
+        } else {
+            AclNames::Own(Accounts::of_image(system))
+        };
         for (path, name, acl) in std::mem::take(&mut self.acls) {
             self.context.check()?;
-            let value = match acl {
-                Acl::Text(text) => attributes::parse_acl(&text, &accounts),
-                Acl::Attribute(value) => Ok(value),
+            let acl = match acl {
+                Acl::Text(text) => FittedAcl::of_text(&text, &names),
+                Acl::Attribute(value) => FittedAcl::of_value(value, &names),
             };
-            value
-                .and_then(|value| self.set_attribute(&path, &name, &value))
-                .map_err(|error| entry_problem(&path, error))?;
+            self.set_acl(&path, &name, &acl).map_err(|error| entry_problem(&path, error))?;
         }
         for (path, time) in &self.times {
             self.context.check()?;
-            self.set_time(path, *time).map_err(|error| entry_problem(path, error))?;
+            // A later entry may have taken the place of its folder.
+            let outcome = self.set_time(path, *time);
+            outcome.or_else(|error| {
+                if is_fault_of_entry(&error) { Ok(()) } else { Err(entry_problem(path, error)) }
+            })?;
         }
         if self.lost_attributes != 0 {
             let count = self.lost_attributes;
             tracing::warn!(count, "left out extended attributes or ACLs that the pool cannot store");
         }
-        Ok(())
+        self.with_refusals(Ok(self.findings.lines()))
     }
 
-    /// Writes one entry, whose contents `data` gives.
+    /// Writes one entry, whose contents `data` gives. What is wrong with the entry alone is only
+    /// noted, so that [`Self::finish`] can name all such entries.
     pub(super) fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
+        self.is_from_vzdump |= entry.path.ends_with(PROXMOX_SETTINGS);
+        let Created { path, file, mode } = match self.create(entry) {
+            Ok(Some(created)) => created,
+            Ok(None) => return Ok(()),
+            Err(error) => return self.skip(entry, error),
+        };
+        if let (Some(file), Kind::File { size, extents }) = (file, &entry.kind) {
+            self.write_contents(&file, *size, extents, data)?;
+            // On zfs-fuse a write clears the set-id bits, even if root writes, so set them again.
+            if mode & SET_ID_BITS != 0 {
+                file.set_permissions(Permissions::from_mode(mode & 0o7777))?;
+            }
+            let modified = SystemTime::UNIX_EPOCH.checked_add(entry.modified);
+            file.set_modified(modified.unwrap_or(SystemTime::UNIX_EPOCH))?;
+        }
+        self.add_attributes(&path, entry)
+    }
+
+    /// `None`: nothing more is to be done for the entry.
+    fn create(&mut self, entry: &Entry) -> io::Result<Option<Created>> {
         let path = safe_relative_path(&entry.path)?;
-        if self.role == Role::Server
+        if self.role.is_whole_server()
             && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Whiteout)
         {
             self.remember(path.as_os_str().len())?;
             self.times.push((path.clone(), entry.modified));
         }
-        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
+        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(None) };
         self.room.take_entry()?;
-        let mut access = entry.access;
         if self.role == Role::Layer {
             match name.as_bytes().strip_prefix(WHITEOUT) {
                 Some(OPAQUE_WHITEOUT) => {
-                    return self.record_own_path(folder).and_then(|()| self.hide_all_in(folder));
+                    return self
+                        .record_own_path(folder)
+                        .and_then(|()| self.hide_all_in(folder))
+                        .map(|()| None);
                 }
                 Some(b"" | b"." | b"..") => return Err(bad_data("it is a whiteout without a name")),
-                Some(hidden) => return self.apply_whiteout(&folder.join(OsStr::from_bytes(hidden))),
+                Some(hidden) => {
+                    return self.apply_whiteout(&folder.join(OsStr::from_bytes(hidden))).map(|()| None);
+                }
                 None => self.record_own_path(&path)?,
             }
-        } else if access.uid.max(access.gid) >= IDS {
-            self.foreign_entry.get_or_insert_with(|| path.clone());
-            access = Access::root(0o700);
         }
+        let access = self.access_in_container(&path, entry);
         self.check_depth(folder)?;
+        let mut file = None;
         match &entry.kind {
             // A container gets its devices from LXC.
-            Kind::Device => return Ok(()),
-            Kind::Symlink(target) => return self.root.link(&path, access, target),
-            Kind::HardLink(target) => {
-                let target = safe_relative_path(target)?;
-                // GNU tar writes a file that it is given twice as a link to itself.
-                if target == path {
-                    return Ok(());
-                }
-                self.check_depth(target.parent().unwrap_or(&target))?;
-                let original = self.root.resolve(&target)?;
-                return fs::hard_link(&original.path, &self.root.resolve_and_remove(&path)?.path);
-            }
+            Kind::Device => return Ok(None),
+            Kind::Symlink(target) => return self.root.link(&path, access, target).map(|()| None),
+            Kind::HardLink(target) => return self.make_hard_link(&path, target).map(|()| None),
             Kind::Fifo | Kind::Whiteout => {
                 let kind =
                     if matches!(entry.kind, Kind::Fifo) { FileType::Fifo } else { FileType::CharacterDevice };
@@ -190,19 +253,64 @@ impl<'a> Unpacker<'a> {
                 access.apply(&spot.path)?;
             }
             Kind::Folder => self.make_folder(&path, access)?,
-            Kind::File { size, extents } => {
-                let file = self.root.write(&path, access, io::empty())?;
-                self.write_contents(&file, *size, extents, data)?;
-                // On zfs-fuse a write clears the set-id bits, even if root writes, so set them
-                // again.
-                if access.mode & SET_ID_BITS != 0 {
-                    file.set_permissions(Permissions::from_mode(access.mode & 0o7777))?;
-                }
-                let modified = SystemTime::UNIX_EPOCH.checked_add(entry.modified);
-                file.set_modified(modified.unwrap_or(SystemTime::UNIX_EPOCH))?;
-            }
+            Kind::File { .. } => file = Some(self.root.write(&path, access, io::empty())?),
         }
-        self.add_attributes(&path, entry)
+        Ok(Some(Created { path, file, mode: access.mode }))
+    }
+
+    fn make_hard_link(&self, path: &Path, target: &Path) -> io::Result<()> {
+        let target = safe_relative_path(target)?;
+        // GNU tar writes a file that it is given twice as a link to itself.
+        if target == path {
+            return Ok(());
+        }
+        self.check_depth(target.parent().unwrap_or(&target))?;
+        let original = self.root.resolve(&target)?;
+        fs::hard_link(&original.path, &self.root.resolve_and_remove(path)?.path)
+    }
+
+    /// Gives an entry to `nobody` if no container has its owner. It must not run as that user then.
+    fn access_in_container(&mut self, path: &Path, entry: &Entry) -> Access {
+        let Access { uid, gid, mode } = entry.access;
+        if uid.max(gid) < IDS {
+            return entry.access;
+        }
+        let inside = |id| if id < IDS { id } else { NOBODY };
+        let lost_bits = if matches!(entry.kind, Kind::Folder) { SET_USER_ID_BIT } else { SET_ID_BITS };
+        let access = Access { uid: inside(uid), gid: inside(gid), mode: mode & !lost_bits };
+        let without = if access.mode == mode { "" } else { ", without set-id bits" };
+        self.note(
+            path,
+            format!("its owner {uid}:{gid} is not below {IDS}"),
+            &format!("now {}:{} (nobody){without}", access.uid, access.gid),
+        );
+        access
+    }
+
+    /// Notes an entry that could not be made. Fails if the error is not one of that entry alone.
+    fn skip(&mut self, entry: &Entry, error: io::Error) -> io::Result<()> {
+        let cause = match (error.kind(), &entry.kind) {
+            _ if !is_fault_of_entry(&error) => return Err(error),
+            (ErrorKind::NotFound, Kind::HardLink(_)) => {
+                "it is another name of a file that has not come".to_owned()
+            }
+            (ErrorKind::InvalidFilename | ErrorKind::TooManyLinks, _) => error.to_string(),
+            _ => {
+                self.findings.note_refusal(&entry.path, error.to_string());
+                return Ok(());
+            }
+        };
+        self.note(&entry.path, cause, "LEFT OUT");
+        Ok(())
+    }
+
+    /// Notes what no container can have, and what became of it unless that refuses the archive.
+    fn note(&mut self, path: &Path, cause: String, remedy: &str) {
+        if self.role.adapts() {
+            self.findings.note_change(path, format!("{cause}; {remedy}"));
+        } else {
+            self.findings.note_refusal(path, cause);
+        }
     }
 
     /// Fills an empty file, and counts its bytes against the pool's room.
@@ -263,17 +371,49 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
-    fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<()> {
-        let is_stored = attributes::set(&self.root.resolve(path)?.path, name, value, self.role)?;
-        self.lost_attributes += u64::from(!is_stored);
-        Ok(())
+    /// Returns whether the file has the attribute now.
+    fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
+        let outcome =
+            self.root.resolve(path).and_then(|spot| attributes::set(&spot.path, name, value, self.role));
+        match outcome {
+            Ok(true) => return Ok(true),
+            Ok(false) => {
+                self.lost_attributes += 1;
+                self.findings
+                    .note_change(path, format!("the pool cannot store its attribute {}", quoted(name)));
+            }
+            Err(error) if is_fault_of_entry(&error) => {
+                self.note(path, error.to_string(), "it comes without that")
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(false)
+    }
+
+    fn set_acl(&mut self, path: &Path, name: &str, acl: &FittedAcl) -> io::Result<()> {
+        for rule in &acl.lost_rules {
+            self.note(path, rule.clone(), "it comes without that rule");
+        }
+        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts() {
+            return Ok(());
+        }
+        // With an ACL, the group's bits of a mode are only an upper limit. Without it they would
+        // give the file's group the rights of all who are named.
+        let Ok(found) = self.root.find(path, OFlags::NOFOLLOW) else { return Ok(()) };
+        let found = File::from(found);
+        let state = found.metadata()?;
+        if state.is_symlink() {
+            return Ok(());
+        }
+        let mode = state.mode() & 0o7777 & (!GROUP_BITS | acl.group_bits());
+        fs::set_permissions(records::path_of(&found), Permissions::from_mode(mode))
     }
 
     /// Counts memory that stays in use until the archive's end, and fails above the limit.
     fn remember(&mut self, bytes: usize) -> io::Result<()> {
         self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
         if self.remembered_bytes > MAX_BYTES_IN_MEMORY {
-            return Err(bad_data("its archive has too many files"));
+            return Err(io::Error::other("its archive has too many files"));
         }
         Ok(())
     }
@@ -324,9 +464,21 @@ pub(super) fn safe_relative_path(path: &Path) -> io::Result<PathBuf> {
         return Err(bad_data("a path with '..' could lead out of the image"));
     }
     if path.components().count() > MAX_DEPTH {
-        return Err(bad_data("its path is too deep"));
+        return Err(io::Error::new(ErrorKind::InvalidFilename, "its path is too deep"));
     }
     Ok(path.components().filter(|part| matches!(part, Component::Normal(_))).collect())
+}
+
+/// Whether an error comes from one entry, and not from the pool or a limit for the archive.
+fn is_fault_of_entry(error: &io::Error) -> bool {
+    use ErrorKind::{
+        AlreadyExists, InvalidData, InvalidFilename, InvalidInput, IsADirectory, NotADirectory, NotFound,
+        PermissionDenied, TooManyLinks,
+    };
+    let of_paths = [AlreadyExists, InvalidFilename, IsADirectory, NotADirectory, NotFound, TooManyLinks];
+    of_paths.contains(&error.kind())
+        || [InvalidData, InvalidInput, PermissionDenied].contains(&error.kind())
+        || Errno::from_io_error(error) == Some(Errno::LOOP)
 }
 
 /// Whether a path is a folder, and not a link to one.

@@ -94,8 +94,9 @@ impl Layout<'_> {
         room: &mut Room,
     ) -> Result<(), Problem> {
         let (reader, context) = (self.source.reader, self.context);
-        let mut unpack =
-            |archive: &mut dyn Read| Unpacker::run(archive, Role::Layer, root, room, context)?.finish(root);
+        let mut unpack = |archive: &mut dyn Read| {
+            Unpacker::run(archive, Role::Layer, root, room, context)?.finish(root).map(drop)
+        };
         if layer.is_digest_of_archive {
             return with_decompressed(file, reader, context, |archive| {
                 let mut archive = HashingReader::new(archive, &layer.digest)?;

@@ -38,6 +38,8 @@ pub(crate) struct Staged {
     top: PathBuf,
     /// `None`: the pass has the whole root.
     removed: Option<Vec<PathBuf>>,
+    /// A line for each file that was changed or left out, since no container could have it.
+    adapted: Vec<String>,
 }
 
 /// The data of a pass.
@@ -64,20 +66,24 @@ impl<R: Read + Send> Incoming<R> {
         records::remove(&stage).doing("remove an earlier pass")?;
         let removed = self.has_changes.then(|| read_removed(&mut input)).transpose();
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
-        let mut staged = Staged { top: stage.clone(), stage, removed };
+        let mut staged = Staged { top: stage.clone(), stage, removed, adapted: Vec::new() };
         let files = Root::create(&staged.stage)?;
         let mut room = Room::around(&files)?.within(self.disk_bytes);
         let unpacker = with_decompressed(input, self.reader, context, |plain| {
-            Unpacker::run(plain, Role::Server, &files, &mut room, context)
+            Unpacker::run(plain, Role::Machine, &files, &mut room, context)
         })?;
         if !self.has_changes {
-            staged.top = staged.stage.join(forms::root_of_machine(&staged.stage)?);
-            forms::refuse_old_systemd(&Root::open(&staged.top.join("."))?)?;
+            let top = forms::root_of_machine(&staged.stage).and_then(|inner| {
+                let top = staged.stage.join(inner);
+                forms::refuse_old_systemd(&Root::open(&top.join("."))?).map(|()| top)
+            });
+            staged.top = unpacker.with_refusals(top)?;
         }
         // The names in ACLs are those of the machine's accounts, which a later pass may not have.
         let has_accounts = !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
         let system = if has_accounts { staged.top.join(".") } else { volume.join(ROOTFS) };
-        unpacker.finish(&Root::open(&system)?).map(|()| staged)
+        staged.adapted = unpacker.finish(&Root::open(&system)?)?;
+        Ok(staged)
     }
 }
 
@@ -101,6 +107,9 @@ impl Staged {
     /// Makes the files those of the volume, in which no container may run.
     pub(crate) fn apply(self, volume: &Path) -> Result<Arrival, Problem> {
         let rootfs = volume.join(ROOTFS);
+        // A pass of changes brings only some of the listed files again.
+        let mut adapted = if self.removed.is_some() { guest::adapted_files(volume)? } else { Vec::new() };
+        adapted.extend_from_slice(&self.adapted);
         match &self.removed {
             Some(removed) => apply_changes(&self.top, removed, &rootfs),
             None => replace_root(&self.top, &rootfs),
@@ -108,6 +117,7 @@ impl Staged {
         .doing("put the files into the server")?;
         let root = Root::open(&rootfs)?;
         finish_volume(volume, &root, &forms::prepare_system(&root)?)?;
+        guest::list_adapted_files(volume, adapted)?;
         guest::fit_machine(volume)
     }
 }
@@ -170,6 +180,9 @@ fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
         let state = fs::symlink_metadata(&new)?;
         if state.is_dir() && is_folder(&old) {
             merge(&folder::open(&new)?, &folder::open(&old)?, depth + 1)?;
+            for (name, _) in attributes::read(&old, FIRST_ID)? {
+                rustix::fs::lremovexattr(&old, &name)?;
+            }
             access_of(&state).apply(&old)?;
             for (name, value) in attributes::read(&new, FIRST_ID)? {
                 attributes::set(&old, &name, &value, Role::Server)?;

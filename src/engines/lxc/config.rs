@@ -12,6 +12,7 @@ use log_format::event::{Cpus, VpsOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup;
+use crate::card_names::CardNames;
 use crate::cgroups::find_controller;
 use crate::engine::{FIRST_ID, IDS};
 use crate::program;
@@ -39,7 +40,13 @@ impl Machine {
 }
 
 /// The text of a container's LXC configuration. Its paths are mounted by [`super::mounts`].
-pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machine: &Machine) -> String {
+pub(super) fn render(
+    name: &str,
+    definition: &RunConfig,
+    names: &CardNames,
+    launch: &Launch,
+    machine: &Machine,
+) -> String {
     let memory =
         if machine.has_memory_in_cgroup_v1 { "cgroup.memory.limit_in_bytes" } else { "cgroup2.memory.max" };
     let mut lines = vec![
@@ -74,7 +81,7 @@ pub(super) fn render(name: &str, definition: &RunConfig, launch: &Launch, machin
     } else {
         lines.push("apparmor.profile = unconfined".to_owned());
     }
-    lines.extend(changeable_lines(definition, machine));
+    lines.extend(changeable_lines(definition, names, machine));
     text_of(&lines)
 }
 
@@ -88,14 +95,14 @@ pub(super) fn text_of(lines: &[String]) -> String {
 }
 
 /// The part of the configuration that can change while the container runs.
-fn changeable_lines(definition: &RunConfig, machine: &Machine) -> Vec<String> {
+fn changeable_lines(definition: &RunConfig, names: &CardNames, machine: &Machine) -> Vec<String> {
     let limit = VpsOption::cpus(&definition.options).map(|cpus| cpu_line(*cpus, machine));
     let mut lines = Vec::from_iter(limit);
     if definition.card.is_none() {
         lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));
     }
     for (place, card) in definition.cards().enumerate() {
-        lines.extend(card_lines(definition, card).iter().map(|line| format!("net.{place}.{line}")));
+        lines.extend(card_lines(definition, names, card).iter().map(|line| format!("net.{place}.{line}")));
     }
     lines
 }
@@ -105,10 +112,10 @@ fn cpu_line(cpus: Cpus, machine: &Machine) -> String {
     format!("{}.{file} = {value}", if machine.has_cpu_in_cgroup_v1 { "cgroup" } else { "cgroup2" })
 }
 
-fn card_lines(definition: &RunConfig, card: &NicConfig) -> Vec<String> {
+fn card_lines(definition: &RunConfig, names: &CardNames, card: &NicConfig) -> Vec<String> {
     let mut lines = vec![
         "type = veth".to_owned(),
-        format!("name = {}", card.card_name()),
+        format!("name = {}", names.name_of(card.number)),
         "flags = up".to_owned(),
         format!("hwaddr = {}", card.mac),
     ];
@@ -143,8 +150,8 @@ pub(super) struct Card {
 }
 
 impl LiveSettings {
-    pub(super) fn from_definition(definition: &RunConfig) -> Self {
-        Self::of(&text_of(&changeable_lines(definition, &Machine::probe())))
+    pub(super) fn from_definition(definition: &RunConfig, names: &CardNames) -> Self {
+        Self::of(&text_of(&changeable_lines(definition, names, &Machine::probe())))
     }
 
     /// Parses an LXC configuration that this module wrote, in this or an earlier version.

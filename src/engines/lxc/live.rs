@@ -41,7 +41,9 @@ impl Container {
     pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
         self.is_outdated()
             || self.last_change().is_some_and(|changed| !changed.is_done)
-            || self.current_settings().is_some_and(|given| given != LiveSettings::from_definition(definition))
+            || self
+                .current_settings()
+                .is_some_and(|given| given != LiveSettings::from_definition(definition, &self.card_names()))
     }
 
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
@@ -66,7 +68,8 @@ impl Container {
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
     pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended = || failed("the container has ended");
-        let (init, wanted) = (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition));
+        let (init, wanted) =
+            (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition, &self.card_names()));
         let note = |given: &LiveSettings, is_done| {
             let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
             records::replace_without_sync(&self.place.folder.join(FILE), &changed)
@@ -99,7 +102,7 @@ impl Container {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
         let cards = self.current_settings().unwrap_or_default().cards;
         let addresses = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
-        let losses = Losses::of(init.id(), &addresses).unwrap_or_default();
+        let losses = Losses::of(init.id(), &addresses, &self.card_names()).unwrap_or_default();
         init.in_network(|| {
             let mut outcome = Ok(());
             for card in &cards {
@@ -137,20 +140,20 @@ impl Container {
             let has_gone = || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
             ports::remove(port).or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
         }
+        let names = self.card_names();
         let is_matched = found.len() == given.len();
         let (mut wanted, mut given, mut kept) =
             (definition.cards().peekable(), given.into_iter(), Vec::new());
         for port in found {
-            match given
-                .next()
-                .filter(|card| is_matched && wanted.next_if(|next| next.card_name() == card.name).is_some())
-            {
+            match given.next().filter(|card| {
+                is_matched && wanted.next_if(|next| names.name_of(next.number) == card.name).is_some()
+            }) {
                 Some(card) => kept.push(card),
                 None => ports::remove(port)?,
             }
         }
         for (card, bridge) in wanted.filter_map(|card| Some((card, card.bridge.as_ref()?))) {
-            ports::add_card(init.id(), card, ports::mtu_of(&before, bridge)?)?;
+            ports::add_card(init.id(), &names.name_of(card.number), card, ports::mtu_of(&before, bridge)?)?;
         }
         let after = links()?;
         let bridges = definition.cards().filter_map(|card| Some((card.number, card.bridge.as_ref()?)));

@@ -8,8 +8,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use ipnet::IpNet;
-use log_format::event::Nic;
 
+use crate::card_names::CardNames;
 use crate::engine::{Guest, InstanceDir};
 
 /// The most that is read of a container's routes. With more, its losses are unknown.
@@ -38,7 +38,7 @@ struct Tables {
 impl Losses {
     /// What the container with this first process lacks. Each family of the `given` addresses has
     /// come with a default route.
-    pub(crate) fn of(init: u32, given: &[IpNet]) -> Option<Self> {
+    pub(crate) fn of(init: u32, given: &[IpNet], names: &CardNames) -> Option<Self> {
         let read = |name| read_table(init, name);
         let has_v6 = given.iter().any(|own| own.addr().is_ipv6());
         let read_v6 = |name| if has_v6 { read(name) } else { Some(String::new()) };
@@ -48,15 +48,15 @@ impl Losses {
             if_inet6: read_v6("if_inet6").unwrap_or_default(),
             ipv6_route: read_v6("ipv6_route").unwrap_or_default(),
         };
-        Some(Self::in_tables(&tables, given))
+        Some(Self::in_tables(&tables, given, names))
     }
 
-    fn in_tables(tables: &Tables, given: &[IpNet]) -> Self {
+    fn in_tables(tables: &Tables, given: &[IpNet], names: &CardNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
         let has_v4 = given.iter().any(|own| own.addr().is_ipv4());
         // A guest that has switched IPv6 off has not even a link-local address on its cards.
         let is_card =
-            |line: &str| line.split_whitespace().last().is_some_and(|name| name.starts_with(Nic::PREFIX));
+            |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_card);
         let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|own| own.is_ipv4() || wants_v6));
         Self {
@@ -204,6 +204,10 @@ mod tests {
             if_inet6: if_inet6.to_owned(),
             ipv6_route: LAST_RESORT.to_owned(),
         };
-        Losses::in_tables(&tables, &["10.0.0.7/24", "2001:db8::7/64"].map(|own| own.parse().unwrap()))
+        Losses::in_tables(
+            &tables,
+            &["10.0.0.7/24", "2001:db8::7/64"].map(|own| own.parse().unwrap()),
+            &CardNames::default(),
+        )
     }
 }

@@ -14,6 +14,7 @@ use pcap::{Active, Capture};
 
 use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_turn};
 use super::{cards, ip, netlink};
+use crate::card_names::CardNames;
 use crate::problem::{IoContext, failed};
 
 /// How many times a location is shown, since a single frame can be lost.
@@ -54,11 +55,11 @@ pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
 }
 
 /// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the budget.
-pub(crate) fn announce_addresses() -> Result<(), Problem> {
+pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
     let links = netlink::links().doing("list the server's interfaces")?;
     let addresses = netlink::addresses().doing("list the server's addresses")?;
     let mut frames = Vec::new();
-    for (name, sender) in cards()? {
+    for (name, sender) in cards(names)? {
         let number = links.iter().find(|link| link.name == name && link.is_up).map(|link| link.number);
         for prefix in addresses.iter().filter(|prefix| number.is_some() && prefix.link == number) {
             let IpAddr::V4(from) = prefix.net.addr() else { continue };

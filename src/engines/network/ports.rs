@@ -30,11 +30,11 @@ pub(crate) fn tap_name(machine: &str, place: usize) -> String {
 }
 
 /// Gives the container of this process another card, which is down and in no bridge.
-pub(crate) fn add_card(process: u32, card: &NicConfig, mtu: u32) -> Result<(), Problem> {
+pub(crate) fn add_card(process: u32, name: &str, card: &NicConfig, mtu: u32) -> Result<(), Problem> {
     let mut random = [0; VETH_NAME_FORMAT.1 / 2];
     getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
     let port = format!("{}{}", VETH_NAME_FORMAT.0, HEXLOWER.encode(&random));
-    let inside = format!("name {} address {} mtu {mtu} netns {process}", card.card_name(), card.mac);
+    let inside = format!("name {name} address {} mtu {mtu} netns {process}", card.mac);
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
 }
 

@@ -50,7 +50,9 @@ impl Service {
                 self.import((&pool, bytes), fence, Sent::Root, session)
             }
             ArchiveSession::List(vps) => self.list_files(vps, session),
-            ArchiveSession::Pass { vps, has_changes } => self.receive_pass(vps, has_changes, session),
+            ArchiveSession::Pass { vps, has_changes, disk_bytes } => {
+                self.receive_pass(vps, has_changes, disk_bytes, session)
+            }
         }
     }
 

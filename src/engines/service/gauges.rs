@@ -12,6 +12,7 @@ use log_format::ids::VpsId;
 use super::locks::LockKind;
 use super::runs::LiveRun;
 use super::{Service, guest, health};
+use crate::card_names::CardNames;
 use crate::engine::InstanceDir;
 use crate::lxc::network_losses::{self, Losses, Mender};
 use crate::network::filter::PortFiles;
@@ -102,7 +103,7 @@ fn connection(
         return Some(Connection::Connected);
     }
     let given = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
-    let losses = Losses::of(run.id, &given)?;
+    let losses = Losses::of(run.id, &given, &CardNames::read(&place.folder))?;
     // A guest may do without IPv6 beside its IPv4.
     let is_whole = cards.iter().all(|card| {
         let has_v4 = card.addresses.iter().any(|own| own.addr().is_ipv4());

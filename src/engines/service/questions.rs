@@ -23,6 +23,7 @@ pub(super) use self::links::PrivateLinks;
 pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
 use super::{Service, guest, spawn_background};
+use crate::card_names::CardNames;
 use crate::engine::{Guest, InstanceDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
@@ -74,7 +75,7 @@ impl Service {
                     by_sip.push((number, target_without_port(&run.pidfd, card.as_ref(), port)));
                 }
                 (EngineKind::Lxc, Ask::Command(line)) => self.ask_by_command((vps, run), line, slot),
-                (EngineKind::Lxc, Ask::Gateway(card)) => self.ask_gateway(run, card, slot),
+                (EngineKind::Lxc, Ask::Gateway(card)) => self.ask_gateway(vps, run, card, slot),
                 (EngineKind::Qemu, Ask::Gateway(card)) => self.ask_gateway_of_machine(vps, card, slot),
                 (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => {}
             }
@@ -132,10 +133,17 @@ impl Service {
         None
     }
 
-    fn ask_gateway(self: &Arc<Self>, run: &LiveRun, card: NicConfig, (number, replies): (usize, Replies)) {
+    fn ask_gateway(
+        self: &Arc<Self>,
+        vps: VpsId,
+        run: &LiveRun,
+        card: NicConfig,
+        (number, replies): (usize, Replies),
+    ) {
         let way = way_inside(&run.pidfd, Some(&card));
-        let _stays_unknown = spawn_background(self, move |_| {
-            let reply = way.enter(|| resolve_gateway(&card, &card.card_name())).unwrap_or(Reply::Unknown);
+        let _stays_unknown = spawn_background(self, move |service| {
+            let name = CardNames::read(&service.places.of(vps).folder).name_of(card.number);
+            let reply = way.enter(|| resolve_gateway(&card, &name)).unwrap_or(Reply::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
     }

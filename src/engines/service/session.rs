@@ -48,6 +48,7 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
     let done = |()| 0;
     match request {
         SessionRequest::Exec(vps, exec) => service.exec(vps, &exec, session),
+        SessionRequest::Changes(vps) => service.watch_for_changes(vps, session),
         SessionRequest::Output { vps, follows } => service.send_output(vps, follows, session).map(done),
         SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
         SessionRequest::Upload(file) => service.upload(&file, session).map(|_| 0),

@@ -9,6 +9,7 @@ use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, ServiceCheck};
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
+use crate::card_names::CardNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, InstanceDir};
 use crate::lxc::network_losses::{self, Losses, Mender};
@@ -122,7 +123,8 @@ impl Service {
             {
                 next_look = waited + Mender::LOOK_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
-                if mender.is_due(Losses::of(init.id(), &given).unwrap_or_default()) {
+                let names = CardNames::read(&place.folder);
+                if mender.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
                     network_losses::restore(place, guest);
                     // Only now can it answer from outside.
                     alive_at = None;

@@ -22,7 +22,7 @@ const MEMORY_FILE_SYSTEMS: [u32; 2] = [0x0102_1994, 0x8584_58f6];
 /// The number that `statfs` reports for btrfs, where each subvolume has a device number of its own.
 const BTRFS: u32 = 0x9123_683e;
 /// The id that a container sees for a user or a group outside its range.
-const NOBODY: u32 = 65_534;
+pub(crate) const NOBODY: u32 = 65_534;
 
 /// The root folder of a container, of its volume, or of a snapshot.
 pub(crate) struct GuestFiles {

@@ -87,10 +87,17 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
     lab.run(&format!("vps export old --out {path}/old.tar.zst"));
     shell(
         r"tar -xf old.tar.zst; cd rootfs; mkdir -p etc/palisade; echo 'UUID=1 /boot/efi vfat ro' >etc/fstab; touch gone
+          mkdir -p etc/network; echo 'iface ens18 inet dhcp' >etc/network/interfaces; chown 70000 gone
           printf '#!/bin/sh\necho once >>/ran\n' >etc/palisade/first-boot; tar -czf ../first.tgz .
-          rm gone; touch new; tar -cf ../last.tar .; head -c 1M ../last.tar >../cut.tar",
+          rm gone; touch new; tar -cf ../last.tar .; head -c 1M ../last.tar >../cut.tar
+          head -c 120M /dev/zero >large; tar --zstd -cf ../large.tar.zst .",
     );
-    let said = lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --isolated"));
+    let too_large = "more than its disk of 100 MiB";
+    lab.refused(&format!("vps import {path}/large.tar.zst --as large --disk 100M --isolated"), 2, too_large);
+    let said =
+        lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --disk 100M --isolated"));
+    assert!(said.contains("keeps its name ens18") && said.contains("/gone: its owner 70000:"), "{said}");
+    lab.refused(&format!("vps import {path}/large.tar.zst --as moved --update"), 2, too_large);
     assert!(said.contains("set aside the mount of /boot/efi") && said.contains("stays stopped"), "{said}");
     lab.refused(&format!("vps import {path}/cut.tar --as moved --update"), 2, "cut short");
     assert!(lab.file("moved", "gone").exists() && !lab.file("moved", "new").exists());

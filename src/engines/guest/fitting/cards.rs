@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use log_format::event::Nic;
 
-use super::{Fitting, commented, unit_settings, words_of};
+use super::{ConfigFiles, Fitting, commented, unit_settings, words_of};
 
-const INTERFACES: &str = "etc/network/interfaces";
+pub(super) const INTERFACES: &str = "etc/network/interfaces";
 const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
 /// The starts of the names of interfaces that need no hardware, and so work in a container.
 const VIRTUAL: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
@@ -45,21 +45,34 @@ pub(super) struct Found {
     pub(super) domains: Vec<String>,
 }
 
-pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<Found> {
+/// The files with settings of cards, in the order in which [`fit`] reads them.
+pub(super) fn settings_files(files: &ConfigFiles) -> Vec<String> {
+    let others = PLACES.iter().flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
+    ifupdown_files(files).chain(others).collect()
+}
+
+fn ifupdown_files(files: &ConfigFiles) -> impl Iterator<Item = String> {
+    [INTERFACES.to_owned()].into_iter().chain(files.list(&format!("{INTERFACES}.d"), |_| true))
+}
+
+fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<String> {
+    files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
+}
+
+/// `primary` is the former name that the primary card keeps.
+pub(super) fn fit(fitting: &mut Fitting<'_>, primary: Option<&str>) -> io::Result<Found> {
     let (files, mut found) = (fitting.files, Found::default());
-    for path in [INTERFACES.to_owned()].into_iter().chain(files.list(&format!("{INTERFACES}.d"), |_| true)) {
+    for path in ifupdown_files(files) {
         let before = files.read_text(&path);
         found.read(&before);
-        let (text, changes) = fitted_interfaces(&before);
+        let (text, changes) = fitted_interfaces(&before, primary);
         if !changes.is_empty() {
             fitting.rewrite(&path, text)?;
             changes.iter().for_each(|change| fitting.note(&path, change));
         }
     }
     for (folder, start, end, why) in PLACES {
-        for path in
-            files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
-        {
+        for path in files_in(files, folder, start, end) {
             found.read(&files.read_text(&path));
             if let Some(why) = why.filter(|_| fitting.has_settings(&path)) {
                 fitting.set_aside(&path, why)?;
@@ -90,7 +103,7 @@ fn renames_by_address(line: &str) -> bool {
 
 impl Found {
     /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
-    fn read(&mut self, text: &str) {
+    pub(super) fn read(&mut self, text: &str) {
         // The indentation of netplan's key `nameservers`, while its block lasts.
         let mut block = None;
         for line in text.lines().filter(|line| !words_of(line).is_empty()) {
@@ -131,11 +144,15 @@ enum Fate {
     Gone,
 }
 
-fn fate_of(name: &str) -> Fate {
+fn fate_of(name: &str, primary: Option<&str>) -> Fate {
     let name = name.split('=').next().unwrap_or_default();
+    // ifdown would take such a card for a VLAN of its own, and delete it.
+    let is_like_vlan = name.contains('.') || name.starts_with("vlan");
     if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
         Fate::Kept
-    } else if name.strip_prefix(Nic::PREFIX).is_some_and(|number| number.parse::<u8>().is_ok()) {
+    } else if (primary == Some(name) && !is_like_vlan)
+        || name.strip_prefix(Nic::PREFIX).is_some_and(|number| number.parse::<u8>().is_ok())
+    {
         Fate::Manual
     } else {
         Fate::Gone
@@ -143,14 +160,14 @@ fn fate_of(name: &str) -> Fate {
 }
 
 /// The new text of a file of ifupdown, and its changes.
-fn fitted_interfaces(before: &str) -> (String, Vec<String>) {
+fn fitted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String>) {
     let (mut text, mut changes, mut fate) = (String::new(), Vec::new(), Fate::Kept);
     for line in before.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
         let kept = format!("{line}\n");
         text.push_str(&match *words_of(line) {
             [] => kept,
             [start @ ("iface" | "mapping"), name, ref rest @ ..] => {
-                fate = if start == "iface" { fate_of(name) } else { Fate::Gone };
+                fate = if start == "iface" { fate_of(name, primary) } else { Fate::Gone };
                 match (fate, rest) {
                     (Fate::Kept, _) | (Fate::Manual, [] | [_, "manual", ..]) => kept,
                     (Fate::Manual, [family, ..]) => {
@@ -166,15 +183,12 @@ fn fitted_interfaces(before: &str) -> (String, Vec<String>) {
             [start, ref names @ ..]
                 if start == "auto" || start == "rename" || start.starts_with("allow-") =>
             {
-                let left = names.iter().filter(|name| start != "rename" && fate_of(name) != Fate::Gone);
-                let left = Vec::from_iter(left.copied());
-                if left.len() == names.len() {
-                    kept
-                } else {
-                    changes.push(format!("set aside the line `{}`", line.trim()));
-                    let rest =
-                        if left.is_empty() { String::new() } else { format!("{start} {}\n", left.join(" ")) };
-                    commented(line) + &rest
+                match fitted_list(start, names, primary) {
+                    Some(lines) => {
+                        changes.push(format!("set aside the line `{}`", line.trim()));
+                        commented(line) + &lines
+                    }
+                    None => kept,
                 }
             }
             [start, ..] if fate == Fate::Kept || start.starts_with("source") => kept,
@@ -192,6 +206,18 @@ fn fitted_interfaces(before: &str) -> (String, Vec<String>) {
     (text, changes)
 }
 
+/// The lines that replace a list of interfaces such as `auto lo ens18`; `None` if it stays.
+fn fitted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
+    let mut left = names.to_vec();
+    left.retain(|name| start != "rename" && fate_of(name, primary) != Fate::Gone);
+    // No card is ever plugged into a container, so its commands, such as a firewall's, would not run.
+    let plugged = primary.filter(|name| start == "allow-hotplug" && left.contains(name));
+    left.retain(|name| Some(*name) != plugged);
+    let rest = (!left.is_empty()).then(|| format!("{start} {}\n", left.join(" ")));
+    let lines = rest.into_iter().chain(plugged.map(|name| format!("auto {name}\n")));
+    (left.len() != names.len()).then(|| lines.collect())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -201,14 +227,26 @@ mod tests {
         let before = "auto lo ens18 eth0\r\niface lo inet loopback\n iface\teth0  inet static\n address 10.0.0.5/24\n\
                       up ip route \\\n add x\niface eth0:1 inet static\n address 10.0.0.6\niface ens18 inet dhcp\n\
                       pre-up nft -f a\nsource /x\n# iface eth1 inet dhcp\niface tap0 inet dhcp\n mtu 1400";
-        let (text, changes) = fitted_interfaces(before);
+        let (text, changes) = fitted_interfaces(before, None);
         let kept =
             Vec::from_iter(text.lines().map(|line| words_of(line).join(" ")).filter(|line| !line.is_empty()));
         let wanted = "auto lo eth0|iface lo inet loopback|iface eth0 inet manual|up ip route add x|source /x|\
                       iface tap0 inet dhcp|mtu 1400";
         assert_eq!(kept.join("|"), wanted);
         assert_eq!((changes.len(), changes[4].as_str()), (5, "NO LONGER RUNS `pre-up nft -f a`"));
-        assert_eq!(fitted_interfaces(&text), (text, Vec::new()));
+        assert_eq!(fitted_interfaces(&text, None), (text, Vec::new()));
+    }
+
+    #[test]
+    fn a_card_that_keeps_its_name_runs_its_commands_at_the_boot_unless_ifdown_would_delete_it() {
+        let settings = |name: &str| {
+            let before = format!("allow-hotplug {name}\niface {name} inet dhcp\n pre-up nft -f a\n");
+            let (text, _) = fitted_interfaces(&before, Some(name));
+            assert_eq!(fitted_interfaces(&text, Some(name)), (text.clone(), Vec::new()));
+            Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty())).join("|")
+        };
+        assert_eq!(settings("ens18"), "auto ens18|iface ens18 inet manual| pre-up nft -f a");
+        assert_eq!(settings("ens18.7"), "");
     }
 
     #[test]

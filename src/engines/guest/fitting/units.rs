@@ -1,11 +1,14 @@
-//! Overrides the lines of services that ask for real-time scheduling or a raised priority, with
-//! which they would not start. The override is a file of its own, and so outlives an update.
+//! Overrides real-time scheduling and raised priorities unit by unit, for an older systemd. It may
+//! ignore the override for all services, and fails a service with a negative `Nice`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::{Entry, Fitting, unit_settings};
+use crate::volume::systemd;
 
+/// The version of Debian 11, from which on the override for all services is enough.
+const FIRST_NEWER_SYSTEMD: u32 = 247;
 const UNIT_FOLDERS: [&str; 4] =
     ["etc/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
 /// systemd reads the overrides of a unit in the order of their names.
@@ -16,7 +19,11 @@ const MAX_FILES: usize = 8_192;
 
 pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
     let files = fitting.files;
-    let is_service = |name: &str| name.trim_end_matches(".d").rsplit('.').next() == Some("service");
+    let version = files.read("sbin/init").and_then(|program| systemd::version_of(&program));
+    if version.is_none_or(|version| FIRST_NEWER_SYSTEMD <= version) {
+        return Ok(());
+    }
+    let is_service = |name: &str| name.trim_end_matches(".d").ends_with(".service");
     let units = UNIT_FOLDERS.iter().flat_map(|folder| files.list(folder, is_service));
     let sources = units.flat_map(|path| {
         let unit = path.rsplit('/').next().unwrap_or_default().trim_end_matches(".d").to_owned();

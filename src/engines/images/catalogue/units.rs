@@ -5,6 +5,7 @@ use std::path::Path;
 use log_format::event::Problem;
 use rustix::fs::OFlags;
 
+use crate::guest::NETWORKD_FILE;
 use crate::problem::IoContext;
 use crate::volume::root::{Access, Root};
 
@@ -23,8 +24,6 @@ pub(super) const MASKED_UNITS: [&str; 8] = [
     "systemd-modules-load.service",
     "systemd-journald-audit.socket",
 ];
-/// systemd-networkd takes the first file that matches a card, so this one wins over the image's.
-const NETWORK_FILE: &str = "etc/systemd/network/00-palisade.network";
 const NETWORK_SETTINGS: &str = "\
 # Palisade sets the addresses and routes of these cards, so no other file here applies to them.
 # Add settings of your own to this file.
@@ -54,7 +53,7 @@ pub(in crate::images) fn keep_addresses(root: &Root) -> Result<(), Problem> {
     if !has_systemd_program(root, "systemd-networkd") {
         return Ok(());
     }
-    root.write_text(NETWORK_FILE, Access::root(0o644), NETWORK_SETTINGS)
+    root.write_text(NETWORKD_FILE, Access::root(0o644), NETWORK_SETTINGS)
 }
 
 fn has_systemd_program(root: &Root, name: &str) -> bool {

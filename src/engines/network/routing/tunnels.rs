@@ -7,9 +7,10 @@ use std::net::{IpAddr, UdpSocket};
 use std::os::fd::OwnedFd;
 
 use engine_protocol::{Routing, tunnel_address, tunnel_number};
-use log_format::event::{Mac, NetworkRouting, Nic, Problem};
+use log_format::event::{Mac, NetworkRouting, Problem};
 use log_format::ids::HostId;
 
+use crate::card_names::CardNames;
 use crate::context::CallContext;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -230,7 +231,8 @@ pub(crate) fn follow_mtu(files: PortFiles<'_>, process: &OwnedFd, links: &[Link]
         let Some(port) = files.port(card.number, links) else { continue };
         let Some(mtu) = missed_mtu(port, links) else { continue };
         let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
-        let _the_guest_may_have_renamed_it = wake::inside(process, || set(&Nic::name_of(card.number)));
+        let name = CardNames::read(files.0).name_of(card.number);
+        let _the_guest_may_have_renamed_it = wake::inside(process, || set(&name));
         set(&port.name)?;
     }
     Ok(())

@@ -24,6 +24,7 @@ impl Service {
         &self,
         vps: VpsId,
         has_changes: bool,
+        disk_bytes: Option<u64>,
         session: &Session,
     ) -> Result<(), Problem> {
         let (epoch, place) = (self.fences.epoch(vps)?, self.places.of(vps));
@@ -36,8 +37,7 @@ impl Service {
             // The lock keeps the pass out of snapshots until it is whole.
             let _volume = self.locks.take(vps, LockKind::Volume, context)?;
             let (pool, volume) = need_stopped().and_then(|()| self.container_volume(vps))?;
-            let incoming =
-                Incoming { input: session.input(), has_changes, disk_bytes: None, reader: self.user };
+            let incoming = Incoming { input: session.input(), has_changes, disk_bytes, reader: self.user };
             let staged = incoming.stage(&volume, context)?;
             staged.check_identity(&volume)?;
             let _power = self.locks.take(vps, LockKind::Power, context)?;

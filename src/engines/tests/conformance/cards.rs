@@ -114,6 +114,24 @@ fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
 }
 
 #[test]
+fn a_card_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.ok(make_template(fence(1), "busybox"));
+    let prepare = "mkdir -p etc/palisade etc/network/if-down.d etc/network/if-post-down.d etc/network/if-up.d var/run
+        echo 'ens18 10.9.0.1' >etc/palisade/interfaces; echo 'iface ens18 inet manual' >etc/network/interfaces";
+    host.in_volume(1, prepare);
+    host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1")], None)));
+    assert_eq!((seen(&host).as_str(), host.running()), ("ens18 10.9.0.1/24, 10.9.0.254", vec![running(1)]));
+
+    host.ok(EngineRequest::Reconfigure(fence(1), with(&host, &[(0, "10.9.0.2"), (1, "10.8.0.1")], None)));
+    let restart = "ip address flush dev ens18; ip link set dev ens18 down; SHELL=/bin/sh ifup -f ens18
+        ip -o -4 address show dev ens18 | awk '{print $4}'; ip route | awk '/^default/ {print $3}'";
+    assert_eq!(host.shell(1, restart), "10.9.0.2/24\n10.9.0.254\n");
+    assert_eq!(seen(&host), "ens18 10.9.0.2/24, eth1 10.8.0.1/24, 10.9.0.254");
+}
+
+#[test]
 fn an_address_that_the_guest_refuses_costs_it_no_card() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);

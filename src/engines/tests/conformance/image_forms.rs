@@ -57,6 +57,54 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
 }
 
 #[test]
+fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_all_causes() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    host.prepare(SMALL_ROOT);
+    host.prepare(
+        r#"echo anna:x:1001:1::/:/bin/sh >>root/etc/passwd; ln -s /gone root/etc/NetworkManager
+        tar -C root --format=pax -cf own.tar .
+        mkdir -p odd/home/ana odd/etc/vzdump odd/$(printf 'd/%.0s' $(seq 130)); cd odd
+        touch home/ana/note home/ana/tool etc/vzdump/pct.conf journal big first; ln first second
+        chown -R 234401104:7 home/ana; chmod 4755 home/ana/tool
+        add() { tar --format=pax -rf ../own.tar "$@"; }
+        add home d first second; tar --delete -f ../own.tar first
+        acl=$(printf '%s\n' user::rw- user:anna:r-- user:70000:r-- group::--- group:adm:r-- mask::r-- other::---)
+        add journal --pax-option="SCHILY.acl.access:=$acl"
+        add big --pax-option="SCHILY.xattr.user.big:=$(printf 'x%.0s' $(seq 60000))"
+        cp ../own.tar ../dump.tar; tar -rf ../dump.tar etc/vzdump/pct.conf
+        tar -Pcf ../bad.tar --transform='s,^journal,../out,;s,^big,first/below,' journal first big"#,
+    );
+    let facts = "stat -c '%a %u %g' home/ana/tool | awk '{ print $1, $2 % 65536, $3 % 65536 }'
+        getfacl -nc journal | awk -F: '$2 != X { print $1, $2 % 65536 }'; cat var/lib/palisade/set-aside/changes.txt";
+    let seen = |number, archive| {
+        host.ok(host.make_from(number, archive));
+        host.in_volume(number, facts)
+    };
+    let own = seen(1, "own.tar");
+    assert!(own.starts_with("755 65534 7\nuser 1001\n/"), "{own}");
+    for line in [
+        "/home/ana and files in it: its owner 234401104:7 is not below 65536; now 65534:7 (nobody)\n",
+        "/home/ana/tool: its owner 234401104:7 is not below 65536; now 65534:7 (nobody), without set-id bits\n",
+        "/journal: its ACL has the rule 'user:70000:r--', whose id no container has",
+        "/big: the pool has no room for its attribute 'user.big'",
+        "/second: it is another name of a file that has not come; LEFT OUT\n",
+        ": its path is too deep; LEFT OUT\n",
+        "NOT ALL ADAPTED: '/etc/NetworkManager' is a link to nothing\n",
+    ] {
+        assert!(own.contains(line), "{line} is not in {own}");
+    }
+    let dumped = seen(2, "dump.tar");
+    assert!(dumped.starts_with("755 65534 7\ngroup 4\n/"), "{dumped}");
+    assert!(dumped.contains("'user:anna:r--', whose name is one of the Proxmox host"), "{dumped}");
+    for cause in
+        ["no root file system with /sbin/init", "'../out' of the image", "'first/below' of the image"]
+    {
+        host.refuses(host.make_from(3, "bad.tar"), ProblemCode::Invalid, cause);
+    }
+}
+
+#[test]
 fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);

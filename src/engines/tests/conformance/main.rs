@@ -9,6 +9,7 @@ mod bitmaps;
 mod bridges;
 mod capacity;
 mod cards;
+mod changes;
 mod cloud_images;
 mod commands;
 mod containers;

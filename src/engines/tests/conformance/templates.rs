@@ -124,6 +124,9 @@ fn try_telephone_system(template: &str) -> Host {
     boot(&host, 2);
     assert_eq!(open_ports(&host, 2), "22 5060 5061");
     assert_eq!(host.shell(2, "ps -eLo cls= | grep -c 'FF\\|RR'; true"), "0\n", "real-time scheduling");
+    let later_unit = "printf '%s\\n' [Service] Type=oneshot ExecStart=nice CPUSchedulingPolicy=rr CPUSchedulingPriority=89 \
+                      IOSchedulingClass=realtime LimitRTPRIO=infinity Nice=-5 >/etc/systemd/system/media.service";
+    host.shell(2, &format!("{later_unit} && systemctl start media"));
     for transport in ["udp", "tcp", "tls"] {
         let dial = |line: &str| phone(&host, SERVER, &format!("{transport} {line}"));
         assert_eq!(dial("register 100 secret-100"), "200", "{transport}");

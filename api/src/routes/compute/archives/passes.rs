@@ -195,7 +195,9 @@ pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
     }
     visit.record(GuestAccess::Upload { path: "/".to_owned() }).await?;
     let mut parts = call.request.body.take_parts();
-    let arrival = send_archive(&visit, ArchiveSession::Pass { vps, has_changes }, &mut parts).await;
+    let disk_bytes = visit.app.ports.reads.views().compute.pass_limit(vps);
+    let request = ArchiveSession::Pass { vps, has_changes, disk_bytes };
+    let arrival = send_archive(&visit, request, &mut parts).await;
     if arrival.is_err() {
         discard_rest(parts);
     }

@@ -83,14 +83,24 @@ impl Compute {
 
     /// The largest disk that the archive of an import may need; `None`: the pool alone limits it.
     pub fn import_limit(&self, job: &Job) -> Option<u64> {
-        let spec = job.profile.as_ref().filter(|spec| spec.partition != SYSTEM)?;
-        VpsOption::disk_bytes(&spec.options).copied().or_else(|| {
+        let spec = job.profile.as_ref()?;
+        let disk = VpsOption::disk_bytes(&spec.options).copied();
+        if spec.partition == SYSTEM {
+            return disk.filter(|bytes| *bytes > 0);
+        }
+        disk.or_else(|| {
             let room = self.own_quota(&spec.partition, Resource::Disk)?;
             Some(
                 room.saturating_sub(self.used_by_servers(&spec.partition, Resource::Disk))
                     + taken_by(spec, Resource::Disk),
             )
         })
+    }
+
+    /// The same for a later pass of a machine that moves in. An older host would refuse it.
+    pub fn pass_limit(&self, id: VpsId) -> Option<u64> {
+        let disk = VpsOption::disk_bytes(&self.vps(id)?.profile.options).copied();
+        disk.filter(|bytes| *bytes > 0 && self.has(Feature::ReservedRoom))
     }
 }
 

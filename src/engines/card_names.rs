@@ -1,0 +1,179 @@
+//! The names that a container's cards have inside. A machine that has moved in keeps its old ones,
+//! which its firewall and its services may use.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+
+use engine_protocol::RunConfig;
+use log_format::event::{Nic, Problem, VpsSpec};
+use serde::{Deserialize, Serialize};
+
+use crate::problem::IoContext;
+use crate::records;
+
+/// The file in a guest that lists its former cards. Each line has a name, and then addresses.
+pub(crate) const GUEST_FILE: &str = "etc/palisade/interfaces";
+/// The record in a server's folder with the names of its present run.
+const RECORD_FILE: &str = "card-names.json";
+/// The kernel's limit.
+const MAX_NAME_BYTES: usize = 15;
+/// Names that the kernel keeps for itself.
+const RESERVED: [&str; 3] = ["lo", "all", "default"];
+/// The starts of the names of interfaces that the kernel or a program in the guest makes.
+const VIRTUAL: [&str; 21] = [
+    "tun",
+    "tap",
+    "wg",
+    "dummy",
+    "gre",
+    "ppp",
+    "sit",
+    "ip6",
+    "ip_vti",
+    "erspan",
+    "teql",
+    "ifb",
+    "docker",
+    "br-",
+    "veth",
+    "virbr",
+    "lxcbr",
+    "lxdbr",
+    "tailscale",
+    "zt",
+    "bonding_",
+];
+/// The starts of the names that are certainly those of cards.
+const PHYSICAL: [&str; 4] = ["en", "em", "eth", "bond"];
+/// What is added to a card's number if another card has taken its usual name.
+const SPARE_OFFSET: u16 = 100;
+
+/// A card of the machine that a container once was.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FormerCard {
+    pub(crate) name: String,
+    pub(crate) addresses: Vec<IpAddr>,
+}
+
+impl FormerCard {
+    /// Reads a [`GUEST_FILE`], which is untrusted. Its first card is the primary one.
+    pub(crate) fn parse_all(text: &str) -> Vec<Self> {
+        let mut cards = Vec::<Self>::new();
+        for line in text.lines() {
+            let mut words = line.split_whitespace();
+            let Some(name) = words.next().filter(|name| is_usable(name)) else { continue };
+            // A further interface with a name of the administrator's choice may be a tunnel.
+            let is_card = cards.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
+            if is_card && cards.len() < VpsSpec::MAX_NICS && cards.iter().all(|card| card.name != name) {
+                let addresses = words.filter_map(|word| word.parse().ok()).collect();
+                cards.push(Self { name: name.to_owned(), addresses });
+            }
+        }
+        cards
+    }
+}
+
+/// Whether a card can have this name, which then gets into LXC's configuration and into commands.
+fn is_usable(name: &str) -> bool {
+    name.len() <= MAX_NAME_BYTES
+        && name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+        && !RESERVED.contains(&name)
+        && !VIRTUAL.iter().any(|start| name.starts_with(start))
+}
+
+/// The former names by the numbers of the cards that have them. They last for one run.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CardNames(BTreeMap<u8, String>);
+
+impl CardNames {
+    /// A card gets the name of the former card with its address. With a new address, the primary
+    /// card gets that of the former primary one.
+    pub(crate) fn choose(former: &[FormerCard], definition: &RunConfig) -> Self {
+        let addresses = Vec::from_iter(definition.addresses().map(|card| (card.number, card.address.addr())));
+        Self::choose_for(former, &addresses)
+    }
+
+    fn choose_for(former: &[FormerCard], addresses: &[(u8, IpAddr)]) -> Self {
+        let mut names = Self::default();
+        let by_address = addresses.iter().filter_map(|(number, address)| {
+            Some((*number, former.iter().find(|card| card.addresses.contains(address))?))
+        });
+        let primary = addresses.first().map_or(0, |(number, _)| *number);
+        for (number, card) in by_address.chain(former.first().map(|card| (primary, card))) {
+            if !names.is_taken(&card.name) {
+                names.0.entry(number).or_insert_with(|| card.name.clone());
+            }
+        }
+        names
+    }
+
+    /// The names of the container that runs in this folder.
+    pub(crate) fn read(folder: &Path) -> Self {
+        records::read(&folder.join(RECORD_FILE)).ok().flatten().unwrap_or_default()
+    }
+
+    pub(crate) fn write(&self, folder: &Path) -> Result<(), Problem> {
+        let path = folder.join(RECORD_FILE);
+        if self.0.is_empty() {
+            return records::remove(&path).doing("remove a file of the last run");
+        }
+        records::provide(&path, &serde_json::to_vec(self).doing("describe the container's interfaces")?)
+    }
+
+    pub(crate) fn name_of(&self, number: u8) -> String {
+        match self.0.get(&number) {
+            Some(name) => name.clone(),
+            None if self.is_taken(&Nic::name_of(number)) => {
+                format!("{}{}", Nic::PREFIX, u16::from(number) + SPARE_OFFSET)
+            }
+            None => Nic::name_of(number),
+        }
+    }
+
+    pub(crate) fn number_of(&self, name: &str) -> Option<u8> {
+        let former = self.0.iter().find_map(|(number, former)| (former == name).then_some(*number));
+        former.or_else(|| {
+            let number: u16 = name.strip_prefix(Nic::PREFIX)?.parse().ok()?;
+            u8::try_from(number % SPARE_OFFSET).ok().filter(|number| self.name_of(*number) == name)
+        })
+    }
+
+    fn is_taken(&self, name: &str) -> bool {
+        self.0.values().any(|taken| taken == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(file: &str, addresses: &[(u8, &str)]) -> [String; 2] {
+        let addresses =
+            Vec::from_iter(addresses.iter().map(|(number, text)| (*number, text.parse().unwrap())));
+        let names = CardNames::choose_for(&FormerCard::parse_all(file), &addresses);
+        assert_eq!([0, 1].map(|number| names.number_of(&names.name_of(number))), [Some(0), Some(1)]);
+        [0, 1].map(|number| names.name_of(number))
+    }
+
+    #[test]
+    fn a_card_has_the_name_that_its_address_had() {
+        let file = "# comment\nens18 10.0.0.5 fd00::5\r\nens19 10.1.0.5\n";
+        assert_eq!(names(file, &[(0, "10.0.0.5"), (1, "10.1.0.5")]), ["ens18", "ens19"]);
+        assert_eq!(names(file, &[(0, "10.1.0.5")]), ["ens19", "eth1"]);
+        assert_eq!(names(file, &[(0, "10.9.0.1"), (1, "10.9.1.1")]), ["ens18", "eth1"]);
+        assert_eq!(names(file, &[(0, "10.9.0.1"), (1, "fd00::5")]), ["eth0", "ens18"]);
+        assert_eq!(names("eth1", &[(0, "10.9.0.1")]), ["eth1", "eth101"]);
+    }
+
+    #[test]
+    fn a_name_that_could_fail_the_start_or_inject_a_setting_is_ignored() {
+        for name in
+            ["lo", "all", "sit0", "wg0", "-x", "a/b", "a;b", "a%d", "a:1", "sixteen-bytes-xx", "é", "\"a\""]
+        {
+            assert_eq!(names(name, &[(0, "10.0.0.5")]), ["eth0", "eth1"], "{name}");
+        }
+        assert_eq!(names("wan\noffice 10.0.0.5", &[(0, "10.0.0.5")]), ["wan", "eth1"]);
+    }
+}

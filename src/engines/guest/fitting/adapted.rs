@@ -1,0 +1,67 @@
+//! Lists the files that were changed or left out while they were unpacked, since no container could
+//! have them as they were.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use log_format::event::Problem;
+
+use super::{ConfigFiles, Entry, Fitting, MAX_CHANGE_CHARACTERS};
+use crate::engine::IDS;
+use crate::problem::IoContext;
+
+const FILE: &str = "var/lib/palisade/set-aside/files.txt";
+/// The most lines of that file, which all passes of a move add to.
+const MAX_LINES: usize = 2_000;
+/// How many of them are repeated among the other changes.
+const SUMMARY_LINES: usize = 20;
+/// What a line has if its file is missing.
+const LEFT_OUT: &str = "LEFT OUT";
+
+/// The lines that [`list_adapted_files`] has written into this volume.
+pub(crate) fn adapted_files(volume: &Path) -> Result<Vec<String>, Problem> {
+    Ok(lines_in(&ConfigFiles::open(volume)?))
+}
+
+/// Writes the list into the guest, with the missing files first.
+pub(crate) fn list_adapted_files(volume: &Path, lines: Vec<String>) -> Result<(), Problem> {
+    if lines.is_empty() {
+        return Ok(());
+    }
+    let sorted = BTreeSet::from_iter(lines.into_iter().map(|line| (!line.ends_with(LEFT_OUT), line)));
+    let text = sorted.into_iter().take(MAX_LINES).map(|(_, line)| line + "\n").collect();
+    ConfigFiles::open(volume)?
+        .write(FILE, &Entry::text(text), 0o600)
+        .doing("list the files that were changed")
+}
+
+pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
+    let mut lines = lines_in(files);
+    let unlisted = lines.len().saturating_sub(SUMMARY_LINES);
+    lines.truncate(SUMMARY_LINES);
+    lines.extend((unlisted != 0).then(|| format!("and {unlisted} more in /{FILE}")));
+    lines
+}
+
+/// Names the users and groups whose ids no process of a container can have.
+pub(super) fn note_accounts(fitting: &mut Fitting<'_>) {
+    for table in ["etc/passwd", "etc/group"] {
+        let text = fitting.files.read_text(table);
+        let name_if_foreign = |line| {
+            let mut fields = str::split(line, ':');
+            let name = fields.next()?;
+            (IDS <= fields.nth(1)?.parse().ok()?).then_some(name)
+        };
+        let names = Vec::from_iter(text.lines().filter_map(name_if_foreign));
+        if !names.is_empty() {
+            fitting
+                .note(table, &format!("NO PROGRAM CAN RUN as {}; choose ids below {IDS}", names.join(", ")));
+        }
+    }
+}
+
+/// The guest may have written the file.
+fn lines_in(files: &ConfigFiles) -> Vec<String> {
+    let shortened = |line: &str| line.chars().take(MAX_CHANGE_CHARACTERS).collect();
+    files.read_text(FILE).lines().take(MAX_LINES).map(shortened).collect()
+}

@@ -1,0 +1,27 @@
+//! Overrides the lines with which any service of systemd asks for real-time scheduling. A container
+//! is refused that, so the service would not start. The override also holds for later services.
+
+use std::io;
+
+use super::config_files::{ConfigFiles, Entry};
+
+/// systemd reads the overrides of a unit in the order of their names, wherever they lie.
+pub(super) const FILE: &str = "etc/systemd/system/service.d/zz-palisade.conf";
+/// `Nice` stays, so that background jobs still give way. systemd limits a negative one by itself.
+const SETTINGS: &str = "\
+# A container gets no real-time scheduling, and a service that asks for it would not start.
+# Palisade writes this file only if it is missing.
+[Service]
+CPUSchedulingPolicy=
+IOSchedulingClass=
+LimitRTPRIO=0
+";
+const PROGRAMS: [&str; 2] = ["usr/lib/systemd/systemd", "lib/systemd/systemd"];
+
+/// Returns whether it has written the file.
+pub(super) fn set_aside(files: &ConfigFiles) -> io::Result<bool> {
+    if !PROGRAMS.iter().any(|program| files.exists(program)) || files.entry(FILE) != Entry::Missing {
+        return Ok(false);
+    }
+    files.write(FILE, &Entry::text(SETTINGS.to_owned()), 0o644).map(|()| true)
+}

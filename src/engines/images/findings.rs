@@ -1,0 +1,128 @@
+//! Gathers what an archive's entries could not keep in a container, and what refuses the archive.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use log_format::event::Problem;
+
+use crate::problem::{invalid, quoted};
+
+/// The most changes that are listed, and the most characters of the path of each.
+const MAX_CHANGES: usize = 1_000;
+const MAX_PATH_CHARACTERS: usize = 140;
+/// The most causes of a refusal, and the most entries that are named for each.
+const MAX_CAUSES: usize = 8;
+const MAX_NAMED_ENTRIES: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Each change by its path and its words, and whether entries below that path have it too.
+    changes: BTreeMap<(PathBuf, String), bool>,
+    unlisted_changes: u64,
+    causes: BTreeMap<String, Entries>,
+}
+
+#[derive(Default)]
+struct Entries {
+    first: Vec<PathBuf>,
+    count: usize,
+}
+
+impl Findings {
+    /// A folder stands for all entries in it that were changed in the same way.
+    pub(super) fn note_change(&mut self, path: &Path, change: String) {
+        let path: PathBuf = Path::new("/").join(path).components().collect();
+        let mut key = (PathBuf::new(), change);
+        for folder in path.ancestors().skip(1) {
+            folder.clone_into(&mut key.0);
+            if let Some(reaches_below) = self.changes.get_mut(&key) {
+                *reaches_below = true;
+                return;
+            }
+        }
+        if self.changes.len() < MAX_CHANGES {
+            self.changes.entry((path, key.1)).or_default();
+        } else {
+            self.unlisted_changes += 1;
+        }
+    }
+
+    pub(super) fn note_refusal(&mut self, path: &Path, cause: String) {
+        if self.causes.len() == MAX_CAUSES && !self.causes.contains_key(&cause) {
+            return;
+        }
+        let entries = self.causes.entry(cause).or_default();
+        entries.count += 1;
+        if entries.first.len() < MAX_NAMED_ENTRIES {
+            entries.first.push(path.to_owned());
+        }
+    }
+
+    /// Fails if `other` has failed or an entry was refused, and then names all causes.
+    pub(super) fn join<T>(&self, other: Result<T, Problem>) -> Result<T, Problem> {
+        if self.causes.is_empty() {
+            return other;
+        }
+        let other = other.err();
+        let sentence = |named| {
+            let own = self.causes.iter().map(|(cause, entries)| entries.refusal(cause, named));
+            Vec::from_iter(other.iter().map(|problem| problem.detail.clone()).chain(own)).join("; ")
+        };
+        let whole = sentence(MAX_NAMED_ENTRIES);
+        let detail = if whole.chars().count() <= Problem::MAX_DETAIL { whole } else { sentence(1) };
+        Err(other.as_ref().map_or_else(|| invalid(&detail), |problem| Problem::new(problem.code, &detail)))
+    }
+
+    /// One line for each change.
+    pub(super) fn lines(&self) -> Vec<String> {
+        let line = |((path, change), reaches_below): (&(PathBuf, String), &bool)| {
+            let path: String = path.to_string_lossy().chars().take(MAX_PATH_CHARACTERS).collect();
+            let below = if *reaches_below { " and files in it" } else { "" };
+            format!("{path}{below}: {change}").replace(char::is_control, " ")
+        };
+        let unlisted = self.unlisted_changes;
+        let rest = (unlisted != 0).then(|| format!("{unlisted} further files were changed in such ways"));
+        self.changes.iter().map(line).chain(rest).collect()
+    }
+}
+
+impl Entries {
+    fn refusal(&self, cause: &str, most_named: usize) -> String {
+        let named = Vec::from_iter(self.first.iter().take(most_named).map(|path| quoted(path.display())));
+        let more = match self.count - named.len() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        format!("cannot unpack {}{more} of the image: {cause}", named.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_stands_for_the_entries_with_its_change_and_the_list_has_a_bound() {
+        let mut findings = Findings::default();
+        for (path, change) in
+            [("./home/a", "one"), ("home/a/x/y", "one"), ("home/a/z", "two"), ("home/ab", "one")]
+        {
+            findings.note_change(Path::new(path), change.to_owned());
+        }
+        assert_eq!(findings.lines(), ["/home/a and files in it: one", "/home/a/z: two", "/home/ab: one"]);
+        (0..MAX_CHANGES).for_each(|number| findings.note_change(Path::new("x"), number.to_string()));
+        assert_eq!(findings.lines().last().unwrap(), "3 further files were changed in such ways");
+    }
+
+    #[test]
+    fn a_refusal_names_every_cause() {
+        let mut findings = Findings::default();
+        assert_eq!(findings.join(Ok(7)), Ok(7));
+        ["a", "b", "c", "d"].iter().for_each(|path| findings.note_refusal(Path::new(path), "one".to_owned()));
+        findings.note_refusal(Path::new("e"), "two".to_owned());
+        assert_eq!(
+            findings.join::<()>(Err(invalid("no init"))).unwrap_err().detail,
+            "no init; cannot unpack 'a', 'b', 'c' and 1 more of the image: one; cannot unpack 'e' of the image: two"
+        );
+    }
+}

@@ -1,0 +1,112 @@
+//! Finds out whether a running container has changed since a moment: in its files, or its services.
+//!
+//! It cannot tell who has written a file. So what a service writes by itself counts too, except in
+//! the places for logs, caches and temporary files.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use log_format::event::Problem;
+use rustix::fs::{Mode, OFlags};
+
+use super::Container;
+use crate::context::CallContext;
+use crate::engine::InstanceDir;
+use crate::problem::{IoContext, failed, quoted};
+use crate::records;
+use crate::volume::ROOTFS;
+
+/// What a rollback need not undo. apt and dpkg write their part of it before they change a package.
+const PASSING: [&str; 12] = [
+    "run",
+    "tmp",
+    "var/cache",
+    "var/lib/apt/lists",
+    "var/lib/apt/periodic",
+    "var/lib/dpkg/lock",
+    "var/lib/dpkg/lock-frontend",
+    "var/lib/dpkg/triggers/Lock",
+    "var/lib/systemd/timers",
+    "var/log",
+    "var/run",
+    "var/tmp",
+];
+/// The kernel stamps files by a clock that is up to one tick behind.
+const CLOCK_TICK: Duration = Duration::from_millis(10);
+/// The most levels of folders that are searched. A deeper one counts as changed.
+const MAX_DEPTH: usize = 128;
+
+pub(crate) struct Watch {
+    place: InstanceDir,
+    /// Since 1970.
+    began_at: Duration,
+    services: BTreeSet<u32>,
+}
+
+impl Watch {
+    pub(crate) fn begin(place: InstanceDir) -> Result<Self, Problem> {
+        let services = services_of(&place).ok_or_else(|| failed("the server does not run"))?;
+        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        Ok(Self { place, began_at: now.saturating_sub(CLOCK_TICK), services })
+    }
+
+    /// Says what has changed since the watch began; `None`: nothing.
+    pub(crate) fn first_change(
+        &self,
+        volume: &Path,
+        context: &CallContext,
+    ) -> Result<Option<String>, Problem> {
+        if services_of(&self.place).as_ref() != Some(&self.services) {
+            return Ok(Some("a service has started or ended".to_owned()));
+        }
+        let changed = changed_file(&volume.join(ROOTFS), Path::new(""), self.began_at, context);
+        Ok(changed
+            .doing("search the server's files")?
+            .map(|path| quoted(Path::new("/").join(path).display())))
+    }
+}
+
+/// The ids of a container's first process and of its children, which all daemons are.
+fn services_of(place: &InstanceDir) -> Option<BTreeSet<u32>> {
+    let init = Container::find(place)?.init()?;
+    let children = init.children().into_iter().filter(|child| !child.has_ended());
+    Some(children.map(|child| child.id()).chain([init.id()]).collect())
+}
+
+/// The first file at or below `place` whose inode has changed since a time. No program can set that
+/// time back, and a removal changes its folder. `path` is the place's name in the container.
+fn changed_file(
+    place: &Path,
+    path: &Path,
+    since: Duration,
+    context: &CallContext,
+) -> io::Result<Option<PathBuf>> {
+    if PASSING.iter().any(|passing| path == Path::new(passing)) {
+        return Ok(None);
+    }
+    context.check().map_err(io::Error::other)?;
+    let state = fs::symlink_metadata(place)?;
+    let seconds = Duration::from_secs(state.ctime().try_into().unwrap_or_default());
+    let changed_at = seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
+    if since <= changed_at || MAX_DEPTH < path.components().count() {
+        return Ok(Some(path.to_owned()));
+    }
+    if !state.is_dir() {
+        return Ok(None);
+    }
+    // The guest may put a link in the folder's place meanwhile.
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let folder: OwnedFd = rustix::fs::open(place, flags, Mode::empty())?;
+    for entry in fs::read_dir(records::path_of(&folder))? {
+        let entry = entry?;
+        if let Some(changed) = changed_file(&entry.path(), &path.join(entry.file_name()), since, context)? {
+            return Ok(Some(changed));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,25 @@
+//! The session `Changes`: tells whether a container has changed while the session was open.
+
+use std::io;
+
+use log_format::event::Problem;
+use log_format::ids::VpsId;
+
+use super::Service;
+use super::session::Session;
+use crate::lxc::changes::Watch;
+use crate::problem::IoContext;
+
+impl Service {
+    pub(super) fn watch_for_changes(&self, vps: VpsId, session: &Session) -> Result<u8, Problem> {
+        let (_, volume) = self.container_volume(vps)?;
+        let watch = Watch::begin(self.places.of(vps))?;
+        session.accept()?;
+        io::copy(&mut session.input(), &mut io::sink()).doing("wait for the end of the watch")?;
+        let change = session.cancelling(|context| watch.first_change(&volume, context))?;
+        if let Some(change) = &change {
+            tracing::info!(%vps, "a server has changed during a command: {change}");
+        }
+        Ok(change.is_some().into())
+    }
+}

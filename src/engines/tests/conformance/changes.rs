@@ -1,0 +1,36 @@
+//! Whether a command has changed a container.
+
+use engine_protocol::session::{Frame, SessionRequest};
+use log_format::event::{ProblemCode, StoreKind};
+
+use crate::host::{Host, need_root, vps, wait_until};
+
+fn is_changed_by(host: &Host, script: &str) -> bool {
+    let watch = host.open(SessionRequest::Changes(vps(1))).unwrap();
+    host.shell(1, script);
+    watch.send(Frame::End);
+    watch.finish().end.unwrap() != 0
+}
+
+#[test]
+fn files_and_services_count_as_changes_and_logs_do_not() {
+    need_root!();
+    let host = Host::new(StoreKind::Btrfs);
+    let boot = "mkdir -p /var/log /srv/a; : >/srv/a/one; : >/srv/a/two; sleep 999 & echo $! >/srv/pid; exec sleep 999";
+    host.make_script(1, boot, "SIGKILL");
+    host.refuses_session(SessionRequest::Changes(vps(1)), ProblemCode::EngineFailed, "does not run");
+    host.start(1);
+    host.read(1, "srv/pid");
+    for script in [
+        "echo new >>/srv/a/one; touch -r /srv/a/two /srv/a/one",
+        "chmod 600 /srv/a/one",
+        "rm /srv/a/two",
+        "pid=$(cat /srv/pid); kill $pid; until grep -q zombie /proc/$pid/status; do sleep 0.01; done",
+    ] {
+        // What was written in the tick before a watch counts too.
+        wait_until("nothing changes", || {
+            !is_changed_by(&host, "cat /srv/a/*; echo line >>/var/log/messages")
+        });
+        assert!(is_changed_by(&host, script), "{script}");
+    }
+}
