@@ -29,6 +29,7 @@ mod notes;
 pub mod offline;
 #[cfg(test)]
 mod openapi;
+pub mod packages;
 mod pages;
 pub mod ports;
 mod proofs;

@@ -45,6 +45,7 @@ mod support;
 mod syscalls;
 mod tools;
 mod traffic;
+mod update_of_packages;
 mod upgrade;
 mod webhook;
 mod wire;

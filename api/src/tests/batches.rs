@@ -200,6 +200,7 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
     for (field, value, words) in [
         ("command", json!([]), "needs a command"),
         ("command", json!(["x".repeat(20_000)]), "16 KiB"),
+        ("packages", json!(true), "leave one out"),
         ("at_once", json!(17), "1 to 16"),
         ("action", json!("stop"), "only for an update"),
     ] {
@@ -218,6 +219,15 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
     for list in ["log", "audit"] {
         assert!(!site.get(list).await.to_string().contains("hunter22"), "{list}");
     }
+}
+
+#[tokio::test]
+async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_log() {
+    let site = Site::start().await;
+    let batch = site.order(json!({ "action": "update", "vps": ["bank2"], "packages": true })).await;
+    assert_eq!(batch["program"], "apt-get upgrade");
+    assert_eq!(site.progress(&batch).await, "running: bank2 running");
+    assert!(site.get("audit").await.to_string().contains("apt-get upgrade"));
 }
 
 #[tokio::test]

@@ -27,6 +27,9 @@ pub struct PostVpsBatch {
     /// The program that an update runs as root, and its arguments.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub command: Vec<String>,
+    /// In place of `command`: upgrade the packages with apt, and keep edited settings files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub packages: bool,
     /// How many servers are updated at once after the first: 1 to 16. Defaults to 4.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_once: Option<u16>,
@@ -43,7 +46,7 @@ pub struct Batch {
     pub id: String,
     pub action: BatchAction,
     pub to: Option<HostName>,
-    /// The first word of the command of an update.
+    /// The first word of the command of an update; `apt-get upgrade` for one of the packages.
     pub program: Option<String>,
     /// Once it has ended: failed if any server has, or else cancelled if any was.
     pub state: TaskState,
@@ -90,6 +93,8 @@ pub struct BatchRowUpdate {
     pub step: Option<TaskStep>,
     /// Null until the command has ended by itself.
     pub exit_code: Option<u8>,
+    /// Whether the command has failed without changing anything.
+    pub changed_nothing: bool,
     /// Whether the command has printed something that is still kept.
     pub has_output: bool,
     /// The label of the snapshot from before the command, while that is kept.

@@ -403,6 +403,8 @@ pub enum Output {
     UnpackedExport(u64),
     /// Like [`Self::Tried`], for a server that has passed its check on the phones' way.
     Reached,
+    /// Like [`Self::Ran`], for a command that has failed and was seen to have changed nothing.
+    Unchanged(Box<CommandRun>),
 }
 
 impl Output {
@@ -447,6 +449,10 @@ impl JobStepDone {
             Output::Cancelled(by) => out.actor(by),
             Output::Fenced(clients) => clients.iter().for_each(|client| out.string("fenced", client)),
             Output::Ran(run) => out.list("exit_code", run.exit_code.iter()),
+            Output::Unchanged(run) => {
+                out.list("exit_code", run.exit_code.iter());
+                out.word("unchanged", true);
+            }
         }
     }
 }

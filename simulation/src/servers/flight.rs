@@ -161,8 +161,8 @@ impl Site {
         report.map_or(Flown::OnItsWay, Flown::Landed)
     }
 
-    /// A step of an update. The program `false` fails, and after `break` a server stays silent.
-    /// `None`: it has only begun.
+    /// A step of an update. The program `false` fails, every second time without a change, and
+    /// after `break` a server stays silent. `None`: it has only begun.
     fn update(
         &mut self,
         host: HostId,
@@ -186,7 +186,11 @@ impl Site {
         match (is_command, program) {
             (true, _) => {
                 let run = CommandRun { exit_code, output: None, before: Serving::default(), silent_at: None };
-                Some(Ok(Output::Ran(Box::new(run))))
+                let [.., last_byte] = id.get();
+                let is_unchanged =
+                    program == "false" && last_byte.is_multiple_of(2) && state.knows_unchanged_updates();
+                let ending = if is_unchanged { Output::Unchanged } else { Output::Ran };
+                Some(Ok(ending(Box::new(run))))
             }
             (false, "break") => failed,
             (false, _) => Some(Ok(Output::Done)),

@@ -118,7 +118,7 @@ pub enum Check {
     HalfUpdated,
     /// A command that harms its server runs in a second one.
     BadUpdateSpreads,
-    /// A test call that failed before an update too has that update rolled back.
+    /// An update is rolled back that has changed nothing, or whose test call failed before it too.
     NeedlessRollback,
 }
 

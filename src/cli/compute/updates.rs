@@ -41,11 +41,12 @@ const TABLE: Table<Batch, 7> = Table {
             batch.failed.to_string(),
         ]
     },
-    empty: "no updates; `palisade server update NAME -- COMMAND` begins one",
+    empty: "no updates; `palisade server update NAME --packages` begins one",
 };
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("servers").required(true).args(["name", "all", "partition"])))]
+#[command(group(ArgGroup::new("work").required(true).args(["packages", "command"])))]
 pub struct Arguments {
     /// The servers to update. The first one is updated alone
     #[arg(id = "name", value_name = "NAME", value_parser = named)]
@@ -59,6 +60,9 @@ pub struct Arguments {
     /// With --all or --customer: only those with this text in the name and version of their PBX
     #[arg(long, value_name = "TEXT", conflicts_with = "name")]
     pbx: Option<String>,
+    /// Upgrade the packages with apt, in place of a command. Edited settings files are kept
+    #[arg(long)]
+    packages: bool,
     /// How many servers are updated at once after the first, up to 16 [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_AT_ONCE)))]
     at_once: Option<u16>,
@@ -74,7 +78,7 @@ pub struct Arguments {
     #[command(flatten)]
     host: Host,
     /// The program and its arguments. It runs as root, without input
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
 
@@ -106,6 +110,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         vps: if names.is_empty() { switched_on(arguments)? } else { names.clone() },
         deadline_seconds: *deadline,
         command: command.clone(),
+        packages: arguments.packages,
         at_once: *at_once,
         timeout_seconds: *timeout,
         ..PostVpsBatch::default()

@@ -39,6 +39,7 @@ impl ComputeView<'_> {
         let at_work = at_work.filter(|job| job.end.is_none());
         let (run, is_kept) = (job.command_run(), self.compute.snapshot_before(job).is_some());
         Some(BatchRowUpdate {
+            changed_nothing: job.has_changed_nothing(),
             task_kind: at_work.map(|job| job.work.name().into()),
             step: at_work.and_then(decide::Job::step).map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),

@@ -22,6 +22,7 @@ use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 use crate::escape_for_display;
+use crate::packages;
 use crate::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
 use crate::routes::App;
 use crate::routes::call::Call;
@@ -103,21 +104,26 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
 async fn update_command(
     app: &App,
     (work, may_enter): (BatchWork, bool),
-    PostVpsBatch { command, at_once, timeout_seconds, .. }: PostVpsBatch,
+    PostVpsBatch { command, packages: is_for_packages, at_once, timeout_seconds, .. }: PostVpsBatch,
 ) -> Result<Option<UpdateCommand>, ApiError> {
     let is_update = work.action == BatchAction::Update;
     let given = [
         ("command", !command.is_empty()),
+        ("packages", is_for_packages),
         ("at_once", at_once.is_some()),
         ("timeout_seconds", timeout_seconds.is_some()),
     ];
     if let Some((field, _)) = given.into_iter().find(|(_, is_given)| *is_given && !is_update) {
         return Err(ApiError::invalid_field(field, "it is only for an update; leave it out"));
     }
+    if is_for_packages && !command.is_empty() {
+        return Err(ApiError::invalid_field("packages", "it takes the place of the command; leave one out"));
+    }
+    let timeout_seconds = timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+    let program = if is_for_packages { Some(packages::PROGRAM.to_owned()) } else { command.first().cloned() };
+    let command = if is_for_packages { packages::command(timeout_seconds) } else { command };
     // The leader refuses an update without a command, with a host, or without the privilege.
-    let Some(program) = command.first().filter(|_| may_enter && work.to.is_none()).cloned() else {
-        return Ok(None);
-    };
+    let Some(program) = program.filter(|_| may_enter && work.to.is_none()) else { return Ok(None) };
     let json = serde_json::to_vec(&command).unwrap_or_default();
     if MAX_COMMAND_BYTES < json.len() || command.iter().any(|word| word.contains('\0')) {
         let advice = "it may have 16 KiB of text; copy a longer script in with `palisade server cp`";
@@ -127,7 +133,7 @@ async fn update_command(
         program,
         words: app.ports.secrets.seal(json, UPDATE_COMMAND.to_owned()).await?,
         at_once: at_once.unwrap_or(DEFAULT_AT_ONCE),
-        timeout_seconds: timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
+        timeout_seconds,
     }))
 }
 

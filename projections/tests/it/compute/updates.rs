@@ -109,6 +109,34 @@ fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
 }
 
 #[test]
+fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_fails_the_check() {
+    let after_check = |result| {
+        let mut cluster = Cluster::new();
+        cluster.update(2);
+        cluster.work_until(Some(Step::RunCommand));
+        let run =
+            CommandRun { exit_code: Some(75), output: None, before: Serving::default(), silent_at: None };
+        cluster.answer(Ok(Output::Unchanged(Box::new(run))));
+        cluster.start_due();
+        assert_eq!((cluster.batch().is_cancelled, cluster.job().step()), (true, Some(Step::AwaitService)));
+        cluster.answer(result);
+        cluster
+    };
+    let mut serving = after_check(Ok(Output::Done));
+    serving.start_due();
+    assert_eq!(
+        serving.failure_of_turn(),
+        "the command has ended with code 75; it has changed nothing, so pbx runs on as it was"
+    );
+    assert_eq!((serving.state().open_jobs().count(), serving.batch().ended_at.is_some()), (0, true));
+
+    let mut silent = after_check(Err(Problem::new(ProblemCode::EngineFailed, "it fails its check")));
+    silent.answer(Ok(Output::Done));
+    silent.finish_rollback();
+    assert!(silent.failure_of_turn().starts_with("it fails its check; pbx was rolled back"));
+}
+
+#[test]
 fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
     let cut =
         |cluster: &mut Cluster| cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")));

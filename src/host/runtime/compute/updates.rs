@@ -6,7 +6,8 @@ mod verdict;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use api::ports::{UPDATE_COMMAND, UPDATE_OUTPUT};
+use api::packages;
+use api::ports::{GuestSession, UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{Ask, Reply};
 use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
@@ -24,6 +25,8 @@ use crate::runtime::locks::lock;
 const KEPT_BYTES: usize = 4_096;
 /// The pause between two questions. No PBX starts again in less.
 const ASK_INTERVAL: Duration = Duration::from_millis(300);
+/// How long the engine service may search a container for what a failed command has changed.
+const SEARCH_LIMIT: Duration = Duration::from_secs(60);
 /// A package manager must ask nothing, since the command has no input.
 const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
 
@@ -39,6 +42,12 @@ struct Update {
 
 fn failed(detail: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::EngineFailed, detail)
+}
+
+/// Ends the watch of a container. Any failure counts as a change.
+async fn is_unchanged(mut watch: GuestSession) -> bool {
+    let _its_last_frame_says_why = watch.input.send(Frame::End).await;
+    matches!(timeout(SEARCH_LIMIT, watch.output.recv()).await, Ok(Some(Frame::Exit(0))))
 }
 
 impl EngineHost {
@@ -83,12 +92,25 @@ impl EngineHost {
         let (before, mut output, mut silent_at) =
             (serving(answers, &self.summary_of(&update)), Vec::new(), None);
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
+        // The service refuses this for a machine, whose files it cannot see.
+        let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.vps)).await;
         let exit_code = tokio::select! {
             ended = timeout(limit, self.execute(update.vps, words, &mut output)) => ended.ok().transpose()?,
             never = self.note_silence(&update, &mut silent_at) => match never {},
         };
-        let run = CommandRun { exit_code, output: self.seal_output(output).await, before, silent_at };
-        Ok(Output::Ran(Box::new(run)))
+        let has_changed_nothing = match (exit_code, watch) {
+            // A command that was ended at its time limit may still be writing.
+            (None | Some(0), _) => false,
+            (Some(code), _) if update.command.program == packages::PROGRAM => {
+                code == packages::UNCHANGED_EXIT_CODE
+            }
+            (Some(_), Ok(watch)) => is_unchanged(watch).await,
+            (Some(_), Err(_)) => false,
+        };
+        let run =
+            Box::new(CommandRun { exit_code, output: self.seal_output(output).await, before, silent_at });
+        let is_known = self.host.views().compute.knows_unchanged_updates();
+        Ok(if has_changed_nothing && is_known { Output::Unchanged(run) } else { Output::Ran(run) })
     }
 
     /// Keeps the end of the output. The command is ended if this is dropped.

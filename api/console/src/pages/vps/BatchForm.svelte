@@ -8,6 +8,7 @@
   import { refresh } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
+  import Check from '../../components/Check.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -34,6 +35,7 @@
   let to = $state('');
   const waits = untrack(() => action === 'move' || action === 'restart');
   let deadline = $state<string | null>(waits ? DEFAULT_DEADLINE : null);
+  let packages = $state(true);
   let line = $state('');
   let atOnce = $state('4');
 
@@ -51,7 +53,8 @@
 
   async function send(): Promise<void> {
     const vps = servers.map(({ id }) => id);
-    const update = action === 'update' && { command: ['/bin/sh', '-c', line], at_once: Number(atOnce) };
+    const work = packages ? { packages } : { command: ['/bin/sh', '-c', line] };
+    const update = action === 'update' && { ...work, at_once: Number(atOnce) };
     const batch = await sending.run(() =>
       api.write<Batch>('POST', '/vps-batches', {
         action,
@@ -87,16 +90,20 @@
     </Select>
   {/if}
   {#if action === 'update'}
-    <Field
-      name="command"
-      autocapitalize="off"
-      label={say.command}
-      hint={say.commandHint}
-      required
-      first
-      {sending}
-      bind:value={line}
-    />
+    <Check label={say.packages} bind:checked={packages} />
+    {#if packages}
+      <p class="dim small">{say.packagesHint}</p>
+    {:else}
+      <Field
+        name="command"
+        autocapitalize="off"
+        label={say.command}
+        hint={say.commandHint}
+        required
+        {sending}
+        bind:value={line}
+      />
+    {/if}
     <Field
       name="at_once"
       inputmode="numeric"

@@ -78,6 +78,7 @@
               <Reason {...reasonOf(problem)} {...update && { text: say.notUpdated }} />
             </p>
           {:else if refusal}<p class="small"><Reason {...refusalOf(refusal)} /></p>{/if}
+          {#if update?.changed_nothing}<p class="dim small">{say.changedNothing}</p>{/if}
           {#if update?.has_output && may('vps.enter')}<UpdateOutput path="{path}/outputs/{vps.id}" />{/if}
         </li>
       {/each}

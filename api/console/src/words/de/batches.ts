@@ -34,14 +34,16 @@ export const batches: Words['batches'] = {
     replicate: 'Jeder wird nach seinen Einstellungen oder Aufträgen repliziert. Gespräche laufen weiter.',
     backup: 'Jeder wird nach seinen Einstellungen oder Aufträgen gesichert. Gespräche laufen weiter.',
     update:
-      'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server wird allein aktualisiert.',
+      'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der nach einer Änderung fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server wird allein aktualisiert.',
   },
+  packages: 'Pakete mit apt aktualisieren',
+  packagesHint: 'Geänderte Konfigurationsdateien bleiben erhalten. Ohne diese Auswahl läuft Ihr eigener Befehl.',
   command: 'Befehl',
-  commandHint:
-    'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa apt-get update && apt-get -y upgrade.',
+  commandHint: 'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa fwconsole ma upgradeall.',
   atOnce: 'Server zugleich',
   atOnceHint: 'Nach dem ersten: 1 bis 16.',
   notUpdated: 'Nicht aktualisiert.',
+  changedNothing: 'Der Befehl ist fehlgeschlagen, ohne etwas zu ändern.',
   steps: {
     waiting: 'Wartet auf einen Moment ohne Gespräch',
     snapshot: 'Legt den Snapshot an',

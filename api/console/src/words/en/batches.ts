@@ -33,14 +33,16 @@ export const batches = {
     replicate: 'Each is replicated as its settings or its jobs say. Calls go on.',
     backup: 'Each is backed up as its settings or its jobs say. Calls go on.',
     update:
-      'Each server waits for a moment without a call, gets a snapshot, and runs the command. If that fails, or the server no longer works, it is rolled back and the others are left as they are. The first server is updated alone.',
+      'Each server waits for a moment without a call, gets a snapshot, and runs the command. If that fails after a change, or the server no longer works, it is rolled back and the others are left as they are. The first server is updated alone.',
   },
+  packages: 'Upgrade the packages with apt',
+  packagesHint: 'Edited settings files are kept. Clear this to run a command of your own.',
   command: 'Command',
-  commandHint:
-    'A line for the shell, which runs as root and without input, such as apt-get update && apt-get -y upgrade.',
+  commandHint: 'A line for the shell, which runs as root and without input, such as fwconsole ma upgradeall.',
   atOnce: 'Servers at once',
   atOnceHint: 'After the first one: 1 to 16.',
   notUpdated: 'Not updated.',
+  changedNothing: 'The command has failed without changing anything.',
   steps: {
     waiting: 'Waiting for a moment without a call',
     snapshot: 'Taking the snapshot',

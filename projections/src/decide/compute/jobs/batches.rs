@@ -96,7 +96,7 @@ impl Rules<'_> {
                 Err(Refused::invalid(
                     "action",
                     "update",
-                    "needs a command, such as [\"apt-get\", \"-y\", \"upgrade\"]",
+                    "needs a command, such as [\"fwconsole\", \"reload\"], or \"packages\": true",
                 ))
             }
             BatchCommand::Order(work, servers) => self.order_batch(work, servers),

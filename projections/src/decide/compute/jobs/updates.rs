@@ -4,6 +4,8 @@
 //! no call ─ snapshot ─ test call ─ no call ─ command ─ check, trunks, phones, test call ─ done
 //!                                               └─ fails ─┴─> the batch stops ─ no call ─ rollback
 //! ```
+//! A failed command that has changed nothing stops the batch too, but goes on to the check. Its
+//! server is rolled back only if it fails that.
 
 use std::time::Duration;
 
@@ -42,7 +44,20 @@ const ROLLBACK_WAIT_SECONDS: (u32, u32) = (30 * 60, 60);
 impl Job {
     /// How the command of an update has ended.
     pub fn command_run(&self) -> Option<&CommandRun> {
-        if let Output::Ran(run) = self.output_of(Step::RunCommand)? { Some(run) } else { None }
+        let (Output::Ran(run) | Output::Unchanged(run)) = self.output_of(Step::RunCommand)? else {
+            return None;
+        };
+        Some(run)
+    }
+
+    /// Whether the command of an update has failed, and was seen to have changed nothing.
+    pub fn has_changed_nothing(&self) -> bool {
+        matches!(self.output_of(Step::RunCommand), Some(Output::Unchanged(_)))
+    }
+
+    /// Whether it has, and its server has then served as before.
+    pub fn has_done_no_harm(&self) -> bool {
+        self.has_changed_nothing() && self.result_of(Step::AwaitService).is_some()
     }
 
     /// Whether the job is an update that has come as far as its command.
@@ -64,6 +79,11 @@ impl Compute {
     /// Whether all hosts know updates, and what else has come with them.
     pub fn knows_updates(&self) -> bool {
         self.has(Feature::Updates)
+    }
+
+    /// Whether all hosts know that a failed command may have changed nothing.
+    pub fn knows_unchanged_updates(&self) -> bool {
+        self.has(Feature::UnchangedUpdates)
     }
 
     /// The command that a job runs.
@@ -130,7 +150,7 @@ fn needs_rollback(job: &Job, vps: &Vps) -> bool {
     job.may_have_updated()
         && match job.end.as_ref().map(|(_, ending)| ending) {
             None | Some(JobOutcome::Completed) => false,
-            Some(JobOutcome::Failed(_)) => true,
+            Some(JobOutcome::Failed(_)) => !job.has_done_no_harm(),
             Some(JobOutcome::Cancelled(by)) => {
                 (job.command_run().is_none() && job.cause.is_none())
                     || (*by == Actor::System && vps.is_on)
@@ -149,6 +169,15 @@ fn failed(job: &Job, sequel: &str) -> TurnState {
         Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {sequel}")),
         None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {sequel}")),
     })
+}
+
+/// Why a command has failed; `None` if it has succeeded.
+fn failure_of(run: &CommandRun) -> Option<String> {
+    match run.exit_code {
+        Some(0) => None,
+        Some(code) => Some(format!("the command has ended with code {code}")),
+        None => Some("the command has not ended in time".to_owned()),
+    }
 }
 
 /// What follows for a turn whose update has ended.
@@ -198,7 +227,7 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// Why an update ends after a wait for calls. It cuts none, so a deadline leaves its server out.
+    /// Why an update ends after a wait. It cuts no call, so a deadline leaves its server out.
     pub(super) fn reason_to_end_update(&self, job: &Job, step: Step) -> Option<Problem> {
         let vps = job
             .vps()
@@ -206,6 +235,12 @@ impl Rules<'_> {
             .and_then(|id| self.compute.vps(id))?;
         if step == Step::AwaitRollback {
             return job.cause.clone();
+        }
+        if job.has_done_no_harm() {
+            let failure = failure_of(job.command_run()?)?;
+            let name = &vps.profile.name;
+            let detail = format!("{failure}; it has changed nothing, so {name} runs on as it was");
+            return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
         let output =
             job.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
@@ -219,11 +254,10 @@ impl Rules<'_> {
     }
 
     pub(super) fn after_failed_command(&self, job: &Job, step: Step) -> Option<Vec<Event>> {
-        let detail = match job.command_run().filter(|_| step == Step::RunCommand)?.exit_code {
-            Some(0) => return None,
-            Some(code) => format!("the command has ended with code {code}"),
-            None => "the command has not ended in time".to_owned(),
-        };
+        if step != Step::RunCommand || job.has_changed_nothing() {
+            return None;
+        }
+        let detail = failure_of(job.command_run()?)?;
         Some(self.give_update_up(job, Problem::new(ProblemCode::EngineFailed, detail)))
     }
 
@@ -237,7 +271,8 @@ impl Rules<'_> {
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
     pub(in crate::decide::compute) fn give_update_up(&self, job: &Job, cause: Problem) -> Vec<Event> {
         let has_succeeded = job.command_run().is_some_and(|run| run.exit_code == Some(0));
-        let seconds = if has_succeeded { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
+        let has_failed_check = has_succeeded || job.has_changed_nothing();
+        let seconds = if has_failed_check { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
         let steps = job.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();
         vec![
             JobPlanned { job: job.id, steps, cause: Some(cause) }.into(),
@@ -251,7 +286,7 @@ impl Rules<'_> {
         let (id, by) = (batch.order.batch, &batch.order.by);
         let has_failed = |job: &Job| {
             let is_given_up = job.end.as_ref().is_some_and(|(_, end)| *end != JobOutcome::Completed);
-            job.may_have_updated() && (job.cause.is_some() || is_given_up)
+            job.may_have_updated() && (job.cause.is_some() || is_given_up || job.has_changed_nothing())
         };
         let mut jobs = batch.running().filter_map(|turn| self.compute.update_in(batch, turn.vps));
         if !batch.is_cancelled && jobs.any(has_failed) {

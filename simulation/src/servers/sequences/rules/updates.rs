@@ -14,6 +14,7 @@ impl World {
             if self.judge.updates.contains_key(&job) {
                 self.judge_update(job);
                 self.judge_test_call(job);
+                self.judge_harmless_failure(job);
             } else {
                 self.note_command(job, host);
             }
@@ -50,9 +51,20 @@ impl World {
         Some(())
     }
 
+    fn judge_harmless_failure(&mut self, id: JobId) -> Option<()> {
+        let state = self.source.state();
+        let job = state.job(id).filter(|job| job.has_done_no_harm())?;
+        let JobKind::Update { batch, .. } = job.work else { return None };
+        let rollback = state.batch(batch)?.turns.get(&job.vps()?)?.job.filter(|later| *later != id)?;
+        let name = &state.job(rollback)?.subject.as_ref()?.name;
+        let detail = format!("{name} is rolled back, although its command has changed nothing and it serves");
+        self.find(Check::NeedlessRollback, detail);
+        Some(())
+    }
+
     fn judge_update(&mut self, id: JobId) -> Option<()> {
         let (state, write) = (self.source.state(), (*self.judge.updates.get(&id)?)?);
-        let job = state.job(id)?;
+        let job = state.job(id).filter(|job| !job.has_done_no_harm())?;
         let (JobKind::Update { batch, .. }, Some(vps)) = (&job.work, job.vps().and_then(|id| state.vps(id)))
         else {
             return None;

@@ -1,0 +1,19 @@
+//! The command with which an update upgrades the packages of Debian and its relatives.
+
+/// What the log names as the program of that command.
+pub const PROGRAM: &str = "apt-get upgrade";
+/// The code with which it fails if apt has not called dpkg.
+pub const UNCHANGED_EXIT_CODE: u8 = 75;
+
+const SCRIPT: &str = include_str!("packages/upgrade.sh");
+/// How long each call of apt waits for another one, such as that of unattended-upgrades.
+const LOCK_SECONDS: u32 = 180;
+
+/// The words of the command, which is ended after so many seconds. Waits and downloads get only two
+/// thirds of them: a command that is ended cannot say that it has changed nothing.
+pub fn command(timeout_seconds: u32) -> Vec<String> {
+    let download_seconds = (timeout_seconds / 3 * 2).max(1);
+    let numbers = [download_seconds, LOCK_SECONDS, UNCHANGED_EXIT_CODE.into()];
+    let words = ["/bin/sh", "-c", SCRIPT, "upgrade"].map(str::to_owned);
+    words.into_iter().chain(numbers.map(|number| number.to_string())).collect()
+}
