@@ -310,10 +310,10 @@ test-month: lab
 test-plugs: lab
 	tests/faults/plugs.py --palisade $(PROGRAM) $(TEST_PLUGS)
 
-## a running Debian with 2 GB of recordings moves in over ssh, and becomes a customer's image
+## a running Debian with 2 GB of recordings moves in over ssh, and becomes a customer's image (MOVING_IN=cuts: is interrupted; speed: is timed)
 test-moving-in: lab
-	scripts/packages.sh mmdebstrap debian-archive-keyring openssh-client
-	tests/faults/moving_in.py --palisade $(PROGRAM)
+	scripts/packages.sh mmdebstrap debian-archive-keyring openssh-client rsync
+	tests/faults/moving_in.py --palisade $(PROGRAM) $(MOVING_IN)
 
 ## breaks the way of a call at every link: the alert names the right side (LINKS='uplink disk': only these)
 test-links: lab
