@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, Outside, OwnRules,
-    Reachability, VpsOption, VpsSpec,
+    Reachability, TrunkPrefixes, VpsOption, VpsSpec,
 };
 use log_format::ids::{ClusterId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -71,6 +71,9 @@ pub struct Manifest {
     /// The rules for its inbound ports, apart since 0.3.0 knows no such option.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ports: Option<InboundPorts>,
+    /// The prefixes of its trunks, apart for the same reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trunk_prefixes: Vec<String>,
 }
 
 /// A network card in a [`Manifest`].
@@ -132,6 +135,8 @@ impl Manifest {
         spec.options.extend((!own.is_empty()).then_some(VpsOption::Reachability(own)));
         spec.options.extend(self.tolls.iter().cloned());
         spec.options.extend(self.ports.clone().map(VpsOption::Ports));
+        let prefixes = VpsOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
+        spec.options.extend((!prefixes.is_default()).then_some(prefixes));
         spec
     }
 }

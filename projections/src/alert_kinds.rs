@@ -118,6 +118,8 @@ kinds! {
     LeftBehind = "left-behind", Warning, SET_UP, "Data Left Behind";
     CephOrphans = "ceph-orphans", Warning, SET_UP, "Orphaned Images in Ceph";
     TrunksOff = "trunks-off", Warning, SET_UP, "Trunks Off";
+    CallsStopped = "calls-stopped", Warning, Some(0), "Calls to Some Destinations Stopped";
+    NumbersUnreadable = "numbers-unreadable", Warning, Some(0), "Dialled Numbers Cannot Be Read";
     RouteMissing = "route-missing", Warning, SET_UP, "Route Missing";
     NetworkSplit = "network-split", Warning, SET_UP, "Network Split";
     TunnelExposed = "tunnel-exposed", Warning, Some(60), "Tunnel Not Encrypted";

@@ -35,6 +35,9 @@ impl Undo {
             | Kind::CallRecordsSet
             | Kind::PartitionTollsSet
             | Kind::CallHabitsLearned
+            | Kind::DiallingLearned
+            | Kind::HomeCountrySet
+            | Kind::TollsAllowed
             | Kind::TestCallSet
             | Kind::TestCallMade
             | Kind::SipAnswered

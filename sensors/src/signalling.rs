@@ -20,6 +20,8 @@ pub use tap::{Tap, Tapped};
 
 /// The most bytes that are kept of a user, a host, a tag or a reason.
 const MAX_NAME: usize = 64;
+/// The most targets of one redirect that are kept.
+const MAX_DIVERSIONS: usize = 8;
 
 /// How a message has travelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +74,8 @@ pub struct Signal {
     pub to: String,
     /// The user of the Request-URI; empty for a response.
     pub target: String,
+    /// The numbers to which the system sends its peer, by a redirect or a transfer.
+    pub diverted_to: Vec<String>,
     /// The cause in the Reason of a BYE: one of Q.850 is below 128, and one of SIP is a status.
     pub reason: Option<u16>,
     /// Whether To has a tag.
@@ -126,9 +130,10 @@ impl Signal {
             from_tag: name(from.tag().unwrap_or_default()),
             to: user(to.user()),
             target: match message.start {
-                StartLine::Request { uri, .. } => user(Uri::user_of(uri)),
+                StartLine::Request { uri, .. } => number_in(uri),
                 StartLine::Response { .. } => String::new(),
             },
+            diverted_to: if hop.is_sent { diversions(message) } else { Vec::new() },
             reason: (message.method() == Some(b"BYE")).then(|| reason(message)).flatten(),
             has_to_tag: to.tag().is_some(),
             peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
@@ -144,6 +149,35 @@ impl Signal {
     /// Whether the peer has sent this request, or the one that this responds to.
     pub const fn is_peers_request(&self) -> bool {
         self.status.is_some() == self.hop.is_sent
+    }
+}
+
+/// The users in the Contacts of a redirect, or in the Refer-To of a transfer.
+fn diversions(message: &Message<'_>) -> Vec<String> {
+    let is_invite = message.cseq().is_some_and(|cseq| cseq.method == b"INVITE");
+    let names: &[&str] = match (message.method(), message.status()) {
+        (Some(b"REFER"), _) => &["refer-to", "r"],
+        (_, Some(300..400)) if is_invite => &["contact", "m"],
+        _ => return Vec::new(),
+    };
+    let all = Vec::from_iter(dialog::values(message, names)).join(",");
+    let uris = all.split(',').map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry).trim());
+    // An attended transfer joins two calls that were counted when they began.
+    let new_calls = uris.filter(|uri| !uri.to_ascii_lowercase().contains("replaces="));
+    new_calls
+        .map(|uri| number_in(uri.as_bytes()))
+        .filter(|number| !number.is_empty())
+        .take(MAX_DIVERSIONS)
+        .collect()
+}
+
+/// The user of a SIP URI, or the number of a `tel:` URI.
+fn number_in(uri: &[u8]) -> String {
+    match uri.split_at_checked(4) {
+        Some((scheme, number)) if scheme.eq_ignore_ascii_case(b"tel:") && !number.contains(&b'@') => {
+            user(number)
+        }
+        _ => user(Uri::user_of(uri)),
     }
 }
 

@@ -13,6 +13,7 @@ use sensors::signalling::{Signal, Transport};
 use crate::accounts::Accounts;
 use crate::call::{Call, MAX_LEGS};
 use crate::leg::Leg;
+use crate::tolls::Diversions;
 use crate::{failure, micros};
 pub use audio::mark_bad_uplink;
 
@@ -58,6 +59,7 @@ pub struct Ledger {
     /// The checksums of the last messages, by their age and with their time.
     recent: (VecDeque<(u32, Timestamp)>, BTreeMap<u32, Timestamp>),
     readings: audio::Readings,
+    pub(crate) diversions: Diversions,
     harvest: Harvest,
 }
 
@@ -76,6 +78,10 @@ impl Ledger {
         if is_registration && signal.is_peers_request() {
             self.accounts.follow(&signal);
             self.is_assumed = false;
+        }
+        // A phone that is sent elsewhere calls through the system again.
+        if !signal.diverted_to.is_empty() && self.accounts.of(signal.hop.peer, "").is_none() {
+            self.diversions.take(&signal);
         }
         if MAX_OPEN_LEGS <= self.open_legs {
             self.make_room();

@@ -1,21 +1,30 @@
 //! Toll fraud, judged where the money leaves: at the legs from a system to its carriers.
 
+mod burst;
+mod dialling;
+mod diversions;
 mod ending;
 mod habits;
 #[cfg(test)]
+mod month;
+mod notes;
+#[cfg(test)]
 mod tests;
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::{HookedCall, TollOrders};
-use log_format::event::{AttackKind, CallHabits, Country, NoteKind, NoteObserved, Rule, Text};
+use log_format::event::{CallHabits, Country, Dialling, NoteObserved, TollStop};
 use log_format::time::Timestamp;
-use numbering::{MIN_DIGITS, Plan, Reading};
+use numbering::{Closed, Costly, MIN_DIGITS, Reading};
+use sensors::signalling::Hop;
 
+use self::dialling::Reader;
+pub(crate) use self::diversions::Diversions;
 use self::ending::Ending;
-use self::habits::{Charge, DAY, Excess, HOUR, Habits};
+use self::habits::{Charge, DAY, Excess, HOUR, Habits, MINUTE};
+use self::notes::Told;
 use crate::Ledger;
 use crate::leg::Leg;
 
@@ -25,46 +34,69 @@ const MAX_CALLS: usize = 4_096;
 const MAX_READINGS: usize = 200;
 /// A call whose end neither side has confirmed is taken to last so long.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
-/// The first and the longest pause between two notes about one fraud.
-const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
 /// How often the filter hears of the other calls in progress.
 const SPARED_EVERY: Duration = Duration::from_secs(20);
-/// The destinations that a note names.
-const NAMED: usize = 4;
 
 /// What the log says about a system's calls.
 #[derive(Debug, Clone, Default)]
 pub struct TollTerms {
     /// Whether fraud is looked for at all.
     pub is_judged: bool,
+    /// Whether a burst of calls may close their destinations.
+    pub may_stop: bool,
     /// Whether it may call only at home.
     pub is_restricted: bool,
-    /// The home that was set.
+    /// What a burst has closed.
+    pub stop: Option<TollStop>,
+    /// The home that was set for it or for its customer.
     pub home: Option<Country>,
-    /// The countries that count as that.
+    /// The home that it has if none is set or learned.
+    pub cluster_home: Option<Country>,
+    /// The countries that count as its home.
     pub always: Vec<Country>,
+    /// The prefixes that were set for its trunks.
+    pub prefixes: Vec<String>,
+    /// How it writes numbers.
+    pub dialling: Dialling,
     /// Its habits.
     pub habits: CallHabits,
-    /// When a person last dismissed its alert. Earlier calls do not count.
+    /// When a person last dismissed its alert or allowed its calls. Earlier calls do not count.
     pub dismissed_at: Timestamp,
+}
+
+impl TollTerms {
+    const fn closed(&self) -> Closed<'_> {
+        Closed { is_home_only: self.is_restricted, stop: self.stop.as_ref() }
+    }
 }
 
 /// What is to be done after a step.
 #[derive(Debug, Default)]
 pub struct TollNews {
-    /// Whether its calls are too many right now.
+    /// Whether its calls are too many right now, and their numbers are surely read right.
     pub is_fraud: bool,
     /// For the log, and so for the alert and the mail.
     pub note: Option<NoteObserved>,
     /// Its habits, while the log has older ones.
     pub habits: Option<CallHabits>,
+    /// The same for how it writes numbers.
+    pub dialling: Option<Dialling>,
+    /// What should be closed to it, while the log says something else.
+    pub stop: Option<TollStop>,
     /// For the engine service.
     pub orders: TollOrders,
 }
 
-/// Which plan has read a leg's number, and the call that it is if that is a toll.
+/// What has become of a leg's number.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Mark(u32, Option<u64>);
+pub(crate) struct Mark {
+    /// The plan that has read it.
+    version: u32,
+    /// Its call, if it is costly.
+    call: Option<u64>,
+    /// Whether its answer was learned from.
+    is_learned: bool,
+}
 
 /// Who has begun a call.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,32 +108,44 @@ struct Origin {
     user_agent: String,
 }
 
-struct TollCall {
-    charge: Charge,
-    origin: Origin,
-    ending: Ending,
+impl Origin {
+    fn checksum(&self) -> u32 {
+        crc32fast::hash(format!("{} {}", self.address.ip(), self.account).as_bytes())
+    }
 }
 
-/// A fraud that the log was told of.
-struct Told {
-    excess: Excess,
-    /// From when its calls count.
-    since: Timestamp,
-    at: Timestamp,
-    pause: Duration,
-    /// The calls, and what was said of those in progress.
-    said: (usize, &'static str),
+struct TollCall {
+    hop: Hop,
+    dialled: String,
+    costly: Costly,
+    charge: Charge,
+    origin: Origin,
+    /// `None` if the carrier makes the call, after a redirect or a transfer.
+    ending: Option<Ending>,
 }
 
 /// The foreign and premium calls of one telephone system.
 #[derive(Default)]
 pub struct Tolls {
-    /// With its number, and the home and the countries that it was made of.
-    plan: Option<(u32, Plan, Option<Country>, Vec<Country>)>,
+    reader: Reader,
+    /// The plan that has read `calls`.
+    version: u32,
     habits: Habits,
     calls: BTreeMap<u64, TollCall>,
+    /// Those of them that have not ended.
+    open: BTreeSet<u64>,
     last_number: u64,
+    /// Whether `calls` have changed since they were weighed.
+    has_changed: bool,
+    excess: Option<Excess>,
+    /// When the ended calls were last looked through.
+    tidied_at: Timestamp,
+    /// The terms of the last step: `is_restricted`, `stop` and `dismissed_at`.
     was_restricted: bool,
+    last_stop: Option<TollStop>,
+    dismissed_at: Timestamp,
+    /// The stop that was asked for, so that asking again is no news to the log.
+    proposed: Option<TollStop>,
     told: Option<Told>,
     spared: (BTreeSet<String>, Timestamp),
 }
@@ -113,110 +157,231 @@ impl Tolls {
         if self.habits.known.at < terms.habits.at {
             self.habits.known.clone_from(&terms.habits);
         }
-        // A person who lifts the restriction, or dismisses the alert, has seen these calls.
-        news.orders.is_lifted =
-            std::mem::replace(&mut self.was_restricted, terms.is_restricted) && !terms.is_restricted;
-        let seen_until = if news.orders.is_lifted { now } else { terms.dismissed_at };
-        self.told.take_if(|told| told.at <= seen_until || DAY <= now.since(told.at));
-        self.calls.retain(|_, TollCall { charge, .. }| {
-            let is_seen = charge.began <= seen_until && !(terms.is_restricted && charge.ended.is_none());
-            !is_seen && charge.ended.is_none_or(|end| charge.answered.is_some() && now.since(end) < DAY)
-        });
-        if terms.is_judged || terms.is_restricted {
-            self.follow(ledger, terms, &mut news.orders, now);
+        self.reader.follow(terms, now);
+        news.orders.is_lifted = self.forget_seen(terms, now);
+        let diversions = ledger.diversions.drain();
+        if terms.is_judged || terms.closed().has_any() {
+            self.follow_legs(ledger, terms, &mut news.orders, now);
+            diversions.into_iter().for_each(|(hop, number)| self.add_diversion(hop, number, now));
+            self.read_again();
         }
-        if terms.is_restricted {
-            let open = self.calls.values_mut().filter(|call| call.charge.ended.is_none());
-            open.for_each(|call| call.ending.go_on(&mut news.orders, now));
+        if terms.closed().has_any() {
+            self.end_closed_calls(terms, &mut news.orders, now);
             self.spare(ledger, &mut news.orders, now);
         }
-        let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
-        let excess = self.habits.weigh(&charges, now).filter(|_| terms.is_judged);
-        news.is_fraud = excess.is_some();
-        news.note = self.tell(excess, terms.is_restricted, now);
+        // The load only falls while no call is open, which spares most systems most of the work.
+        if std::mem::take(&mut self.has_changed) || !self.open.is_empty() || self.excess.is_some() {
+            self.weigh(terms, &mut news, now);
+        }
+        if self.told.is_some() || self.excess.is_some() || !self.open.is_empty() {
+            news.note = self.tell(terms, now);
+        }
         if self.told.is_some() {
-            self.habits.distrust();
+            self.habits.distrust(now);
         }
         self.habits.learn(now);
+        news.stop = news.stop.or_else(|| self.narrower_stop(terms, now));
         news.habits = (terms.habits.at < self.habits.known.at).then(|| self.habits.known.clone());
+        news.dialling = (terms.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
         news
     }
 
-    fn follow(&mut self, ledger: &mut Ledger, terms: &TollTerms, orders: &mut TollOrders, now: Timestamp) {
-        let (mut readings, mut open) = (0, BTreeSet::new());
+    /// A person who lifts a stop, or dismisses the alert, has seen the calls so far. Returns
+    /// whether any destination is open again.
+    fn forget_seen(&mut self, terms: &TollTerms, now: Timestamp) -> bool {
+        let is_wide = |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
+        let is_lifted = (self.was_restricted && !terms.is_restricted)
+            || (self.last_stop.is_some() && terms.stop.is_none());
+        let is_narrowed = is_wide(&self.last_stop) && !is_wide(&terms.stop) && !terms.is_restricted;
+        let is_dismissed = self.dismissed_at != terms.dismissed_at;
+        self.was_restricted = terms.is_restricted;
+        self.last_stop.clone_from(&terms.stop);
+        self.dismissed_at = terms.dismissed_at;
+        if is_lifted || is_dismissed || MINUTE <= now.since(self.tidied_at) {
+            let seen_until = if is_lifted { now } else { terms.dismissed_at };
+            self.told.take_if(|told| told.at <= seen_until || DAY <= now.since(told.at));
+            self.calls.retain(|_, TollCall { charge, .. }| match charge.ended {
+                None => seen_until < charge.began || terms.closed().has(charge.toll),
+                Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
+            });
+            self.open.retain(|number| self.calls.contains_key(number));
+            self.reader.forget_old(now);
+            self.tidied_at = now;
+        }
+        is_lifted || is_narrowed
+    }
+
+    fn follow_legs(
+        &mut self,
+        ledger: &mut Ledger,
+        terms: &TollTerms,
+        orders: &mut TollOrders,
+        now: Timestamp,
+    ) {
+        let mut readings = 0;
+        let mut with_leg = BTreeSet::new();
         for legs in ledger.legs_of_calls() {
             let Some((first, others)) = legs.split_first_mut() else { continue };
             let is_forwarded = first.is_inbound && !first.is_phone;
-            let origin = others.iter().chain([&*first]).any(is_to_carrier).then(|| origin_of(first));
+            let is_of_interest =
+                |leg: &Leg| is_to_carrier(leg) && (leg.toll.call.is_some() || self.is_unread(leg));
+            if !others.iter().chain([&*first]).any(is_of_interest) {
+                continue;
+            }
+            let origin = origin_of(first);
             for leg in others.iter_mut().chain([first]).filter(|leg| is_to_carrier(leg)) {
-                if leg.toll.0 == 0 && !is_forwarded && readings < MAX_READINGS {
-                    self.learn_home(leg, now);
-                }
-                let (version, plan) = self.plan(terms);
-                if leg.toll.0 != version && readings < MAX_READINGS {
-                    let (reading, known) = (plan.read(leg.dialled()), leg.toll.1);
+                if self.is_unread(leg) && readings < MAX_READINGS {
                     readings += 1;
-                    self.calls.retain(|number, _| reading.is_some() || known != Some(*number));
-                    let add = |reading| known.or_else(|| self.add(leg, reading, origin.clone()?));
-                    leg.toll = Mark(version, reading.and_then(add));
+                    self.learn_from(leg, is_forwarded, terms, now);
+                    self.read(leg, &origin);
                 }
-                if let Some(call) = leg.toll.1.and_then(|number| self.calls.get_mut(&number)) {
+                let Some(number) = leg.toll.call.filter(|number| self.open.contains(number)) else {
+                    continue;
+                };
+                if let Some(call) = self.calls.get_mut(&number) {
                     // The caller's leg may have come after this one.
-                    origin.iter().for_each(|own| call.origin.clone_from(own));
+                    if call.origin != origin {
+                        call.origin.clone_from(&origin);
+                        call.charge.caller = origin.checksum();
+                    }
                     call.follow(leg, orders);
-                    open.extend(leg.toll.1);
+                    with_leg.insert(number);
                 }
             }
         }
-        for (_, call) in self.calls.iter_mut().filter(|(number, _)| !open.contains(number)) {
-            let is_over =
-                call.ending.tries == 0 || call.charge.answered.is_none_or(|at| LONGEST_CALL <= now.since(at));
-            call.charge.ended = call.charge.ended.or(is_over.then_some(now));
-        }
+        self.close_ended(&with_leg, now);
     }
 
-    /// The first own number decides for good, so that a thief cannot move the home.
-    fn learn_home(&mut self, leg: &Leg, now: Timestamp) {
-        let known = &mut self.habits.known;
-        let own_numbers = [leg.dialog.asserted.as_str(), leg.caller()];
-        if known.home.is_none()
-            && let Some(home) = own_numbers.into_iter().find_map(numbering::home_of)
+    const fn is_unread(&self, leg: &Leg) -> bool {
+        leg.toll.version != self.reader.version || (leg.answered.is_some() && !leg.toll.is_learned)
+    }
+
+    fn learn_from(&mut self, leg: &mut Leg, is_forwarded: bool, terms: &TollTerms, now: Timestamp) {
+        if leg.answered.is_none() || std::mem::replace(&mut leg.toll.is_learned, true) {
+            return;
+        }
+        if !is_forwarded {
+            self.reader.learn_home([&leg.dialog.asserted, leg.caller()], leg.dialled(), terms, now);
+        }
+        self.reader.learn_format(leg.dialled(), leg.hop.peer.ip(), terms, now);
+        if terms.is_judged
+            && self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip()) == Reading::Unreadable
         {
-            (known.home, known.at) = (Some(home), now);
-            known.since = if known.since == Timestamp::ZERO { now } else { known.since };
+            self.reader.add_unreadable(leg.dialled(), now);
         }
     }
 
-    fn plan(&mut self, terms: &TollTerms) -> (u32, &Plan) {
-        let home = terms.home.or(self.habits.known.home);
-        let outdated = self.plan.take_if(|(.., own, always)| *own != home || *always != terms.always);
-        let version = outdated.map_or(1, |(version, ..)| version + 1);
-        let new = || (version, Plan::new(home, &terms.always), home, terms.always.clone());
-        let (version, plan, ..) = self.plan.get_or_insert_with(new);
-        (*version, plan)
+    fn read(&mut self, leg: &mut Leg, origin: &Origin) {
+        leg.toll.version = self.reader.version;
+        let Reading::Costly(costly) = self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
+        else {
+            leg.toll.call.take().into_iter().for_each(|number| self.remove(number));
+            return;
+        };
+        if leg.toll.call.is_none() {
+            let hooked = HookedCall {
+                call_id: leg.call_id.clone(),
+                number: leg.dialled().to_owned(),
+                rest: costly.rest,
+            };
+            let ending =
+                Ending { hop: leg.hop, hooked, dialog: leg.dialog.clone(), tries: 0, due: Timestamp::ZERO };
+            let call = TollCall::new(leg.hop, leg.dialled().to_owned(), costly, origin.clone());
+            leg.toll.call = self.add(TollCall { ending: Some(ending), ..call });
+        }
     }
 
-    fn add(&mut self, leg: &Leg, Reading { toll, rest }: Reading, origin: Origin) -> Option<u64> {
+    /// It counts as a call without minutes, since its end is never seen.
+    fn add_diversion(&mut self, hop: Hop, number: String, now: Timestamp) {
+        match self.reader.read(&number, "", hop.peer.ip()) {
+            Reading::AtHome => {}
+            Reading::Unreadable => self.reader.add_unreadable(&number, now),
+            Reading::Costly(costly) => {
+                let origin = Origin { address: hop.peer, account: String::new(), user_agent: String::new() };
+                let call = TollCall::new(hop, number, costly, origin);
+                let charge = Charge { answered: Some(hop.at), ended: Some(hop.at), ..call.charge };
+                self.add(TollCall { charge, ..call });
+            }
+        }
+    }
+
+    fn add(&mut self, call: TollCall) -> Option<u64> {
         if MAX_CALLS <= self.calls.len() {
-            let oldest = *self.calls.iter().find(|(_, call)| call.charge.ended.is_some())?.0;
-            self.calls.remove(&oldest);
+            let oldest = *self.calls.keys().find(|number| !self.open.contains(number))?;
+            self.remove(oldest);
         }
-        let hooked = HookedCall { call_id: leg.call_id.clone(), number: leg.dialled().to_owned(), rest };
-        let ending =
-            Ending { hop: leg.hop, hooked, dialog: leg.dialog.clone(), tries: 0, due: Timestamp::ZERO };
-        let charge = Charge { toll, began: leg.hop.at, answered: None, ended: None };
         self.last_number += 1;
-        self.calls.insert(self.last_number, TollCall { charge, origin, ending });
+        self.open.extend(call.charge.ended.is_none().then_some(self.last_number));
+        self.calls.insert(self.last_number, call);
+        self.has_changed = true;
         Some(self.last_number)
     }
 
-    /// An INVITE within another call goes to the peer's Contact, which may look like a foreign number.
+    fn remove(&mut self, number: u64) {
+        self.calls.remove(&number);
+        self.open.remove(&number);
+    }
+
+    /// A call that nobody has answered has cost nothing, and is forgotten.
+    fn close_ended(&mut self, with_leg: &BTreeSet<u64>, now: Timestamp) {
+        for number in Vec::from_iter(self.open.iter().copied()) {
+            let Some(TollCall { charge, ending, .. }) = self.calls.get_mut(&number) else { continue };
+            let is_being_ended = ending.as_ref().is_some_and(|ending| ending.tries != 0);
+            let may_go_on = is_being_ended && charge.answered.is_some_and(|at| now.since(at) < LONGEST_CALL);
+            if !with_leg.contains(&number) && !may_go_on {
+                charge.ended = Some(now);
+            }
+            if charge.ended.is_some() {
+                self.has_changed = true;
+                if charge.answered.is_some() { _ = self.open.remove(&number) } else { self.remove(number) }
+            }
+        }
+    }
+
+    /// A new home or prefix may show that earlier calls were domestic ones.
+    fn read_again(&mut self) {
+        if std::mem::replace(&mut self.version, self.reader.version) == self.version {
+            return;
+        }
+        self.calls.retain(|_, call| {
+            let Reading::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip()) else {
+                return false;
+            };
+            call.charge.toll = costly.toll;
+            call.costly = costly;
+            true
+        });
+        self.open.retain(|number| self.calls.contains_key(number));
+    }
+
+    /// What ends in an emergency number is ended only as a whole foreign number, and only at a
+    /// carrier that is known to take numbers as they are read.
+    fn is_to_end(&self, call: &TollCall, terms: &TollTerms) -> bool {
+        let is_no_emergency = !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
+        call.charge.ended.is_none() && terms.closed().has(call.charge.toll) && is_no_emergency
+    }
+
+    fn end_closed_calls(&mut self, terms: &TollTerms, orders: &mut TollOrders, now: Timestamp) {
+        let is_due = |number: &u64| self.calls.get(number).is_some_and(|call| self.is_to_end(call, terms));
+        for number in Vec::from_iter(self.open.iter().copied().filter(is_due)) {
+            if let Some(ending) = self.calls.get_mut(&number).and_then(|call| call.ending.as_mut()) {
+                ending.go_on(orders, now);
+            }
+        }
+    }
+
+    /// An INVITE within another call goes to the peer's Contact, which may look like a foreign
+    /// number.
     fn spare(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
+        let is_being_ended = |leg: &Leg| {
+            let call = leg.toll.call.and_then(|number| self.calls.get(&number));
+            call.and_then(|call| call.ending.as_ref()).is_some_and(|ending| ending.tries != 0)
+        };
         let legs = ledger.legs_of_calls().flat_map(|legs| legs.iter());
         let others =
-            legs.filter(|leg| leg.ended.is_none() && leg.toll.1.is_none()).map(|leg| &leg.dialog.contact);
+            legs.filter(|leg| leg.ended.is_none() && !is_being_ended(leg)).map(|leg| &leg.dialog.contact);
         let is_number = |uri: &&String| {
-            MIN_DIGITS <= uri.bytes().take_while(|own| *own != b'@').filter(u8::is_ascii_digit).count()
+            MIN_DIGITS <= uri.bytes().take_while(|byte| *byte != b'@').filter(u8::is_ascii_digit).count()
         };
         let uris = BTreeSet::from_iter(others.filter(is_number).take(TollOrders::MAX).cloned());
         if !uris.is_subset(&self.spared.0) || SPARED_EVERY <= now.since(self.spared.1) {
@@ -225,59 +390,76 @@ impl Tolls {
         }
     }
 
-    /// The note that begins a fraud, or says what has become of it.
-    fn tell(&mut self, excess: Option<Excess>, is_restricted: bool, now: Timestamp) -> Option<NoteObserved> {
-        let open = || self.calls.values().filter(|call| call.charge.ended.is_none());
-        let is_stuck = is_restricted && open().any(|call| call.ending.has_failed());
-        let state = match (open().next(), is_restricted) {
-            (None, _) => "none is in progress",
-            (Some(_), false) => "some are in progress",
-            (Some(_), true) if is_stuck => "some are in progress, and could not be ended",
-            (Some(_), true) => "those in progress are being ended",
-        };
-        if self.told.is_none() {
-            let excess = excess.or(is_stuck.then_some(Excess::InAll))?;
-            let since = now.before(if excess == Excess::InAll { HOUR } else { DAY });
-            self.told =
-                Some(Told { excess, since, at: Timestamp::ZERO, pause: Duration::ZERO, said: (0, "") });
+    fn weigh(&mut self, terms: &TollTerms, news: &mut TollNews, now: Timestamp) {
+        let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
+        self.excess = self.habits.weigh(&charges, now).filter(|_| terms.is_judged);
+        if self.excess.is_none() && terms.stop.is_none() {
+            return;
         }
-        let told = self.told.as_mut()?;
-        let counts = |call: &&TollCall| {
-            call.charge.ended.is_none()
-                || (told.since <= call.charge.began
-                    && (told.excess == Excess::InAll || self.habits.is_new(call.charge.toll)))
-        };
-        let calls = Vec::from_iter(self.calls.values().filter(counts));
-        let is_news = told.said.1 != state || told.said.0 < calls.len();
-        let is_due = told.pause <= now.since(told.at)
-            && (is_news
-                || (excess.is_some() && open().next().is_some() && NOTE_PAUSES[1] <= now.since(told.at)));
-        // What a restriction achieves is told quickly again.
-        let is_restriction_new = is_restricted && told.said.1 == "some are in progress";
-        if !is_due && !is_restriction_new {
-            return None;
+        let calls = Vec::from_iter(self.calls.values());
+        let is_confirmed = self.reader.is_confirmed();
+        news.is_fraud = self.excess.is_some() && (is_confirmed || self.is_confirmed_from_abroad(&calls, now));
+        if !terms.may_stop || !(is_confirmed || terms.is_restricted) {
+            return;
         }
-        told.pause = if is_restriction_new {
-            NOTE_PAUSES[0]
-        } else {
-            (2 * told.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1])
+        let Some(wanted) = burst::wider_stop(&calls, &self.habits, terms, now) else {
+            self.proposed = None;
+            return;
         };
-        (told.at, told.said) = (now, (calls.len(), state));
-        note(&calls, state, now)
+        let wanted = TollStop { is_e164: is_confirmed && self.reader.known.is_e164, ..wanted };
+        let is_asked = |asked: &&TollStop| TollStop { since: wanted.since, ..(*asked).clone() } == wanted;
+        let is_later = |asked: &&TollStop| wanted.since.max(terms.dismissed_at) < asked.since;
+        let since = self.proposed.as_ref().filter(is_asked).filter(is_later).map_or(now, |asked| asked.since);
+        self.proposed = Some(TollStop { since, ..wanted });
+        news.stop.clone_from(&self.proposed);
+    }
+
+    /// Whether the carrier has answered foreign numbers that no prefix would turn into domestic
+    /// ones. That is enough for `enforce`, which a person has chosen for a system that he knows.
+    fn is_confirmed_from_abroad(&self, calls: &[&TollCall], now: Timestamp) -> bool {
+        let is_recent = |call: &&&TollCall| call.charge.ended.is_none_or(|ended| now.since(ended) < HOUR);
+        let answered = || calls.iter().filter(is_recent).filter(|call| call.charge.answered.is_some());
+        let certain = answered().filter(|call| call.costly.is_certain).count();
+        self.reader.has_home() && answered().count() < 2 * certain
+    }
+
+    /// Once the alert is over, only the destinations of the burst stay closed.
+    fn narrower_stop(&self, terms: &TollTerms, now: Timestamp) -> Option<TollStop> {
+        let stop = terms.stop.as_ref().filter(|stop| stop.spared.is_some())?;
+        let has_expired = self.told.is_none() && DAY <= now.since(stop.since);
+        (has_expired || stop.since < terms.dismissed_at).then(|| TollStop { spared: None, ..stop.clone() })
     }
 }
 
 impl TollCall {
+    fn new(hop: Hop, dialled: String, costly: Costly, origin: Origin) -> Self {
+        let charge = Charge {
+            toll: costly.toll,
+            caller: origin.checksum(),
+            began: hop.at,
+            answered: None,
+            ended: None,
+        };
+        Self { hop, dialled, costly, charge, origin, ending: None }
+    }
+
     fn follow(&mut self, leg: &Leg, orders: &mut TollOrders) {
-        if self.ending.dialog != leg.dialog {
-            (self.ending.dialog, self.ending.due) = (leg.dialog.clone(), Timestamp::ZERO);
+        let Some(ending) = &mut self.ending else { return };
+        if ending.dialog != leg.dialog {
+            ending.dialog = leg.dialog.clone();
+            ending.due = Timestamp::ZERO;
         }
         // A request of the host's own ends a leg too, so only the carrier's word counts after one.
-        let ended = leg.ended.filter(|_| !leg.is_challenged() && (self.ending.tries == 0 || leg.is_released));
-        if ended.is_some() && self.charge.ended.is_none() {
-            self.ending.finish(orders);
+        let ended = leg.ended.filter(|_| !leg.is_challenged() && (ending.tries == 0 || leg.is_released));
+        if ended.is_some() {
+            ending.finish(orders);
         }
-        (self.charge.answered, self.charge.ended) = (leg.answered, ended.map(|(at, _)| at));
+        self.charge.answered = leg.answered;
+        self.charge.ended = ended.map(|(at, _)| at);
+    }
+
+    fn cannot_be_ended(&self) -> bool {
+        self.ending.as_ref().is_some_and(Ending::has_failed)
     }
 }
 
@@ -285,48 +467,14 @@ fn is_to_carrier(leg: &Leg) -> bool {
     !leg.is_inbound && !leg.is_phone && MIN_DIGITS <= leg.dialled().len()
 }
 
+/// The number that the system shows in a call.
+fn own_number(leg: &Leg) -> &str {
+    if leg.dialog.asserted.is_empty() { leg.caller() } else { &leg.dialog.asserted }
+}
+
 fn origin_of(first: &Leg) -> Origin {
-    let own = |text: &str| if first.is_inbound && first.is_phone { text.to_owned() } else { String::new() };
+    let of_phone =
+        |text: &str| if first.is_inbound && first.is_phone { text.to_owned() } else { String::new() };
     let address = if first.is_inbound { first.hop.peer } else { first.hop.system };
-    Origin { address, account: own(&first.account), user_agent: own(&first.user_agent) }
-}
-
-/// The commonest ones first.
-fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
-    let mut counts = BTreeMap::<T, usize>::new();
-    all.for_each(|one| *counts.entry(one).or_default() += 1);
-    let mut counts = Vec::from_iter(counts);
-    counts.sort_by_key(|(_, count)| Reverse(*count));
-    counts.into_iter().map(|(one, _)| one).collect()
-}
-
-/// It has no dialled number, since it enters the log.
-fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
-    let tolls = ranked(calls.iter().map(|call| call.charge.toll));
-    let mut names = Vec::from_iter(tolls.iter().take(NAMED).map(ToString::to_string)).join(", ");
-    if NAMED < tolls.len() {
-        names += &format!(" and {} more", tolls.len() - NAMED);
-    }
-    let minutes = calls.iter().map(|call| call.charge.seconds(DAY, now)).sum::<u64>().div_ceil(60);
-    let plural = |count: u64| if count == 1 { "" } else { "s" };
-    let (count, system) = (calls.len() as u64, calls.first()?.ending.hop.system);
-    let line =
-        format!("{count} call{} with {minutes} minute{} to {names}; {state}", plural(count), plural(minutes));
-    let commonest =
-        *ranked(calls.iter().map(|call| (&call.origin.account, call.origin.address.ip()))).first()?;
-    let Origin { address, account, user_agent } =
-        &calls.iter().rfind(|call| (&call.origin.account, call.origin.address.ip()) == commonest)?.origin;
-    Some(NoteObserved {
-        kind: NoteKind::RuleObserved,
-        source: address.ip(),
-        source_port: address.port(),
-        victim: system.ip(),
-        victim_port: system.port(),
-        attack: AttackKind::Invite,
-        rule: Some(Rule::AccountFraud),
-        account: Text::new(account.as_bytes()),
-        user_agent: Text::new(user_agent.as_bytes()),
-        count: u32::try_from(count).unwrap_or(u32::MAX),
-        line: Text::new(line.as_bytes()),
-    })
+    Origin { address, account: of_phone(&first.account), user_agent: of_phone(&first.user_agent) }
 }

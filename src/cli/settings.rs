@@ -372,7 +372,8 @@ fn rule(text: &str) -> Result<Rule, String> {
 }
 
 fn mode(text: &str) -> Result<RuleMode, String> {
-    RuleMode::from_name(text).ok_or_else(|| "choose off, observe or enforce".to_owned())
+    RuleMode::from_name(text)
+        .ok_or_else(|| "choose off, observe or enforce; account-fraud also has stop-new".to_owned())
 }
 
 #[cfg(test)]

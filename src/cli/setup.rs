@@ -14,6 +14,7 @@ mod bridge;
 mod dialogue;
 mod disks;
 mod first_host;
+mod home;
 mod identity;
 mod machine;
 mod pool;
@@ -210,6 +211,7 @@ fn whole_host(
     if is_first && Path::new(UNFINISHED).exists() {
         first_host::take_time_zone(&host, outcome)?;
     }
+    home::take(given, dialogue, is_first && Path::new(UNFINISHED).exists(), &host, outcome)?;
     first_host::Steps { given, dialogue, host: &host, outcome }.run(bridge.as_ref())?;
     let console = host.client()?.console_url().to_owned();
     println!("The console of {}: {console}", config.name);

@@ -1,169 +1,160 @@
 //! Tells foreign and premium numbers from those at home, by the plans of libphonenumber.
 //!
-//! Emergency numbers are shorter than any number that is read here, or are dialled as numbers at
-//! home. So they are never a [`Toll`], and no [`Prefix`] stops them.
+//! A [`Plan`] reads numbers for a host, and gives the same knowledge to a packet filter as
+//! [`Prefix`]es. Both spare whatever ends in an emergency number, since any prefix may precede one.
 
+mod pattern;
 mod prefixes;
+mod reading;
+mod region;
+mod spelling;
 #[cfg(test)]
 mod tests;
 
-use log_format::event::{Country, Toll};
-use phonenumber::Metadata;
-use phonenumber::metadata::{DATABASE, Descriptor};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use log_format::event::{Country, Toll, TollStop};
 
 pub use self::prefixes::Prefix;
+use self::region::Region;
+use self::spelling::{Number, Spelling, plain};
 
-/// A number has at least so many digits, beside its exit code.
+/// A shorter number is an extension or a service at home.
 pub const MIN_DIGITS: usize = 7;
-/// A number without an exit code may be one of E.164 from so many digits.
-const BARE_DIGITS: usize = 10;
-/// The calling code of the North American plan, and the digits that follow it.
-const NANP: (u16, usize) = (1, 10);
-/// The codes whose countries have different rates.
-const SPLIT_CODES: [u16; 2] = [1, 7];
-/// The countries that one another call at domestic rates.
-const NORTH_AMERICA: [&str; 3] = ["US", "CA", "PR"];
-/// How a plus is written in a URI.
-const PLUSES: [&str; 3] = ["+", "%2B", "%2b"];
-/// The exit codes of a system whose home is not known.
-const COMMON_EXITS: [&str; 2] = ["00", "011"];
-/// So many digits after the calling code show a premium rate, or a country of [`SPLIT_CODES`].
-const DECIDING_DIGITS: usize = 4;
+/// A foreign number that no plan lists has at least so many digits, with its calling code.
+const UNASSIGNED_DIGITS: usize = 9;
+/// Countries whose ordinary numbers cost so little that no carrier shares revenue with a thief.
+/// The list is model-labelled.
+const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
 
 /// How one telephone system dials, and where it may call.
 #[derive(Clone)]
 pub struct Plan {
-    home: Option<&'static Metadata>,
+    home: Option<&'static Region>,
     /// Its home, and the countries that count as that.
-    free: Vec<&'static Metadata>,
+    free: Vec<&'static Region>,
+    format: TrunkFormat,
+    emergency: BTreeSet<&'static str>,
+}
+
+/// How a system writes numbers for its carriers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrunkFormat {
+    /// What may stand before a number.
+    pub prefixes: Vec<String>,
+    /// Whether a calling code may come without a plus or an exit code.
+    pub is_e164: bool,
+    /// Whether domestic calls have confirmed this.
+    pub is_confirmed: bool,
+}
+
+/// How one domestic number was written.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Written {
+    /// What stood before it.
+    pub prefix: String,
+    /// Whether it had its calling code without a plus or an exit code.
+    pub is_e164: bool,
+}
+
+/// What a dialled number is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reading {
+    /// An ordinary or a short number at home, or one of a country that counts as that.
+    AtHome,
+    /// A foreign or premium number.
+    Costly(Costly),
+    /// It may be either.
+    Unreadable,
 }
 
 /// A foreign or premium number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Reading {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Costly {
     /// Where it leads.
     pub toll: Toll,
     /// So many of its last digits do not matter for that.
     pub rest: usize,
+    /// What stands before it and is no known prefix, such as `*67`.
+    pub lead: Option<String>,
+    /// Whether no prefix at all would make a domestic number of it.
+    pub is_certain: bool,
+    /// Whether no plan lists it, and some prefix would make a domestic number of it.
+    pub is_doubtful: bool,
+    /// Whether it ends in an emergency number.
+    pub may_be_emergency: bool,
 }
 
 impl Plan {
     /// A country without a numbering plan is left out.
-    pub fn new(home: Option<Country>, always: &[Country]) -> Self {
-        let home = home.and_then(plan_of);
-        Self { home, free: always.iter().copied().filter_map(plan_of).chain(home).collect() }
+    pub fn new(home: Option<Country>, always: &[Country], format: TrunkFormat) -> Self {
+        let home = home.and_then(Region::of);
+        let free = always.iter().copied().filter_map(Region::of).chain(home).collect();
+        Self { home, free, format, emergency: region::emergency_numbers(home) }
     }
 
-    /// `None` for an ordinary number at home, and for one that cannot be read.
-    pub fn read(&self, dialled: &str) -> Option<Reading> {
-        let (country, national) = self.split(dialled)?;
-        let (code, is_premium) =
-            (country.country_code(), has(country.descriptors().premium_rate(), national));
-        let deciding = if is_premium || SPLIT_CODES.contains(&code) { DECIDING_DIGITS } else { 0 };
-        (is_premium || !self.is_free(country)).then(|| Reading {
-            toll: Toll { code, country: Country::read(country.id()), is_premium },
-            rest: national.len().saturating_sub(deciding),
-        })
-    }
-
-    /// The country of a number, and its national part.
-    fn split<'a>(&self, dialled: &'a str) -> Option<(&'static Metadata, &'a str)> {
-        if let Some(number) = PLUSES.iter().find_map(|plus| dialled.strip_prefix(plus)) {
-            return international(number);
-        }
-        (MIN_DIGITS <= dialled.len() && is_digits(dialled)).then_some(())?;
-        if let Some(exit) = self.exit_of(dialled) {
-            return international(dialled.get(exit..)?);
-        }
-        let home = self.home?;
-        let national = home.national_prefix().and_then(|prefix| dialled.strip_prefix(prefix));
-        let own = national.unwrap_or(dialled);
-        if home.country_code() == NANP.0 && own.len() == NANP.1 {
-            return Some((country_with(NANP.0, own)?, own));
-        }
-        let is_national = home.national_prefix().is_none() || national.is_some();
-        let is_at_home = is_national && (national.is_some() || is_assigned(home, own));
-        // Many carriers want E.164 without its plus.
-        let bare = || international(dialled).filter(|(country, own)| is_assigned(country, own));
-        if is_at_home { Some((home, own)) } else { (BARE_DIGITS <= dialled.len()).then(bare)? }
-    }
-
-    /// The length of the exit code with which a number begins.
-    fn exit_of(&self, dialled: &str) -> Option<usize> {
-        let own = self
-            .home
-            .and_then(|home| home.international_prefix()?.find(dialled))
-            .filter(|own| own.start() == 0);
-        let takes_all = self.home.is_none_or(|home| home.country_code() == NANP.0);
-        let common = || COMMON_EXITS.iter().find(|exit| takes_all && dialled.starts_with(**exit));
-        own.map(|own| own.end()).or_else(|| Some(common()?.len()))
-    }
-
-    fn is_free(&self, country: &Metadata) -> bool {
-        let (code, is_american) =
-            (country.country_code(), |own: &Metadata| NORTH_AMERICA.contains(&own.id()));
-        self.free.iter().filter(|own| own.country_code() == code).any(|own| {
-            !SPLIT_CODES.contains(&code)
-                || own.id() == country.id()
-                || (is_american(own) && is_american(country))
-        })
+    /// What ends in one of these may be an emergency call.
+    pub fn emergency_numbers(&self) -> impl Iterator<Item = &'static str> {
+        self.emergency.iter().copied()
     }
 }
 
-/// The country of a system that shows this number as its own, if the number says that.
-pub fn home_of(own_number: &str) -> Option<Country> {
-    if own_number.len() < BARE_DIGITS {
-        return None;
+/// The home of a system that shows this number as its own in a call to `dialled`. A plus must say
+/// it: that of the own number, or that of a dialled one whose calling code the own number has.
+pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
+    let assigned = |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
+    let own_number = plain(own_number);
+    if let Some(digits) = own_number.strip_prefix('+') {
+        return assigned(digits)?.region.country;
     }
-    let (country, national) = Plan::new(Country::read("US"), &[]).split(own_number)?;
-    Country::read(country.id()).filter(|_| is_assigned(country, national))
+    let country = assigned(&own_number)?.region.country;
+    country.filter(|_| {
+        plain(dialled)
+            .strip_prefix('+')
+            .and_then(assigned)
+            .is_some_and(|called| called.region.country == country)
+    })
+}
+
+/// Whether a system with this own number may be at home in that country.
+pub fn may_be_at_home(own_number: &str, country: Country) -> bool {
+    let plan = Plan::new(Some(country), &[], TrunkFormat::default());
+    let (reading, written) = plan.examine(own_number);
+    reading == Reading::AtHome && written.is_some_and(|written| written.prefix.is_empty())
 }
 
 /// Whether telephone numbers of this country are known.
 pub fn has_plan(country: Country) -> bool {
-    plan_of(country).is_some()
+    Region::of(country).is_some()
 }
 
-fn plan_of(country: Country) -> Option<&'static Metadata> {
-    DATABASE.by_id(country.to_string().as_str())
+/// Whether no thief could earn from calls to this destination.
+pub fn is_cheap(toll: Toll) -> bool {
+    static COUNTRIES: LazyLock<BTreeSet<Country>> =
+        LazyLock::new(|| CHEAP.split(' ').filter_map(Country::read).collect());
+    !toll.is_premium && toll.country.is_some_and(|country| COUNTRIES.contains(&country))
 }
 
-fn is_digits(text: &str) -> bool {
-    text.bytes().all(|byte| byte.is_ascii_digit())
+/// Which destinations are closed to a server.
+#[derive(Debug, Clone, Copy)]
+pub struct Closed<'a> {
+    /// Whether all are.
+    pub is_home_only: bool,
+    /// What a burst has closed.
+    pub stop: Option<&'a TollStop>,
 }
 
-/// The number need not be assigned: thieves favour ranges that no plan lists.
-fn international(number: &str) -> Option<(&'static Metadata, &str)> {
-    (MIN_DIGITS <= number.len() && is_digits(number) && !number.starts_with('0')).then_some(())?;
-    (1..=3).find_map(|length| {
-        let (code, national) = number.split_at_checked(length)?;
-        Some((country_with(code.parse().ok()?, national)?, national))
-    })
-}
+impl Closed<'_> {
+    /// Whether calls to this destination are stopped.
+    pub fn has(self, toll: Toll) -> bool {
+        let is_new = |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
+        let stops = |stop: &TollStop| stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_new);
+        self.is_home_only || self.stop.is_some_and(stops)
+    }
 
-fn country_with(code: u16, national: &str) -> Option<&'static Metadata> {
-    let all = DATABASE.by_code(&code)?;
-    let claims = |own: &&&Metadata| {
-        let found =
-            own.leading_digits().filter(|_| SPLIT_CODES.contains(&code)).and_then(|own| own.find(national));
-        found.is_some_and(|found| found.start() == 0)
-    };
-    all.iter().find(claims).or(all.iter().find(|own| own.is_main_country_for_code())).or(all.first()).copied()
-}
-
-fn has(kind: Option<&Descriptor>, national: &str) -> bool {
-    kind.is_some_and(|kind| kind.is_match(national))
-}
-
-fn is_ordinary(country: &Metadata, national: &str) -> bool {
-    let kinds = country.descriptors();
-    [kinds.fixed_line(), kinds.mobile(), kinds.voip(), kinds.toll_free(), kinds.uan()]
-        .iter()
-        .any(|kind| has(*kind, national))
-}
-
-/// Canada's numbers are read as those of the United States.
-fn is_assigned(country: &Metadata, national: &str) -> bool {
-    let mut sharing = DATABASE.by_code(&country.country_code()).into_iter().flatten();
-    sharing.any(|own| is_ordinary(own, national) || has(own.descriptors().premium_rate(), national))
+    /// Whether any are.
+    pub const fn has_any(self) -> bool {
+        self.is_home_only || self.stop.is_some()
+    }
 }

@@ -1,19 +1,21 @@
 //! A plan as a list of prefixes, for a filter that can only compare the first bytes of a number.
-//! It stops no assigned number that [`Plan::read`] lets pass, and misses some that this finds.
+//! It stops no valid number at home, and misses some that [`Plan::read`] finds.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use phonenumber::Metadata;
+use crate::region::{MAX_EXIT, NANP, Region, SPLIT_CODES};
+use crate::spelling::COMMON_EXIT;
+use crate::{Closed, MIN_DIGITS, Plan, UNASSIGNED_DIGITS};
 
-use crate::{COMMON_EXITS, MIN_DIGITS, NANP, PLUSES, Plan, country_with, has, is_ordinary};
-
-/// The longest exit code that is looked for.
-const EXIT_DIGITS: u32 = 4;
-/// Digits that follow a prefix to make a number of it.
-const FILLING: &str = "2345678923456789";
-/// The longest national number.
-const MAX_DIGITS: usize = 14;
+/// How a plus is written in a URI.
+const PLUSES: [&str; 3] = ["+", "%2B", "%2b"];
+/// The most exit codes. Some countries have one for each of a hundred carriers.
+const MAX_EXITS: usize = 12;
+/// Beyond so many prefixes, those for further leads are left out.
+const MAX_PREFIXES: usize = 2_048;
+/// The digits of a North American number.
+const NANP_DIGITS: usize = 10;
 
 /// The beginning of a dialled number. In a list, the first one that fits decides.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,84 +28,151 @@ pub struct Prefix {
     pub is_toll: bool,
 }
 
+/// The first digits of international numbers, each with whether they are stopped.
+type Verdicts = BTreeMap<String, bool>;
+
 impl Plan {
     /// Empty without a home. A number that none of them fits passes.
-    pub fn prefixes(&self) -> Vec<Prefix> {
+    pub fn prefixes(&self, closed: Closed<'_>) -> Vec<Prefix> {
         let Some(home) = self.home else { return Vec::new() };
-        let (code, exits, mut all) = (home.country_code().to_string(), self.exits(), Vec::new());
-        for (prefix, is_toll) in self.after_exit(home) {
-            let mut add = |text: String, digits: usize| all.push(Prefix { text, digits, is_toll });
-            for exit in &exits {
-                add(format!("{exit}{prefix}"), MIN_DIGITS.saturating_sub(prefix.len()));
+        let plain = self.without_lead(home, closed);
+        let known = Vec::from_iter(self.format.prefixes.iter().flat_map(|prefix| as_in_uri(prefix)));
+        let of_burst = closed.stop.into_iter().flat_map(|stop| &stop.leads).flat_map(|lead| as_in_uri(lead));
+        let mut all =
+            Vec::from_iter(known.iter().map(|text| Prefix { text: text.clone(), digits: 0, is_toll: false }));
+        for lead in known.iter().cloned().chain([String::new()]).chain(of_burst) {
+            if MAX_PREFIXES < all.len() {
+                break;
             }
-            let Some(national) = prefix.strip_prefix(&code) else { continue };
-            if home.country_code() == NANP.0 {
-                add(prefix.clone(), NANP.1 - national.len());
-                add(national.to_owned(), NANP.1 - national.len());
-            } else if is_toll {
-                let text = format!("{}{national}", home.national_prefix().unwrap_or_default());
-                add(text, MIN_DIGITS.saturating_sub(national.len()));
-            }
+            let is_of_other =
+                |text: &str| known.iter().any(|other| lead.len() < other.len() && text.starts_with(other));
+            let behind =
+                plain.iter().map(|prefix| Prefix { text: format!("{lead}{}", prefix.text), ..*prefix });
+            all.extend(behind.filter(|prefix| {
+                !prefix.is_toll || !(is_of_other(&prefix.text) || self.may_begin_domestic(home, &prefix.text))
+            }));
         }
-        all.sort_by_key(|prefix| Reverse(prefix.text.len()));
+        all.sort_by_key(|prefix| (Reverse(prefix.text.len()), prefix.is_toll));
         all
     }
 
-    /// The prefixes of international numbers, each with whether it is stopped.
-    fn after_exit(&self, home: &Metadata) -> BTreeMap<String, bool> {
-        let mut all = BTreeMap::from_iter((1..=9).map(|first| (first.to_string(), true)));
-        all.extend(self.free.iter().map(|own| (own.country_code().to_string(), false)));
-        if self.free.iter().any(|own| own.country_code() == NANP.0) {
-            let is_toll = |area: u16| {
-                country_with(NANP.0, &format!("{area}2345678")).is_some_and(|own| !self.is_free(own))
+    fn without_lead(&self, home: &Region, closed: Closed<'_>) -> Vec<Prefix> {
+        let code = home.code().to_string();
+        let exits = self.exits(home);
+        let mut all = Vec::new();
+        for (start, is_toll) in self.verdicts(home, closed) {
+            let mut add = |text: String, digits: usize| {
+                all.push(Prefix { text, digits: if is_toll { digits } else { 0 }, is_toll });
             };
-            let of_most = is_toll(212);
-            all.insert(NANP.0.to_string(), of_most);
+            for exit in &exits {
+                let text = format!("{exit}{start}");
+                if !(is_toll && has_other_exit(home, exit, &text)) {
+                    let digits = UNASSIGNED_DIGITS + usize::from(exit.is_empty());
+                    add(text, digits.saturating_sub(start.len()));
+                }
+            }
+            let Some(national) = start.strip_prefix(&code).filter(|_| is_toll) else { continue };
+            let digits = if home.code() == NANP { NANP_DIGITS } else { MIN_DIGITS.max(home.usual_length()) };
+            let digits = digits.saturating_sub(national.len());
+            add(format!("{}{national}", home.data.national_prefix().unwrap_or_default()), digits);
+            if home.code() == NANP {
+                add(national.to_owned(), digits);
+            }
+        }
+        all.retain(|prefix| !prefix.is_toll || !self.may_begin_domestic(home, &prefix.text));
+        all
+    }
+
+    fn verdicts(&self, home: &Region, closed: Closed<'_>) -> Verdicts {
+        let is_closed = |code: u16, national: &str| {
+            Region::of_number(code, national).is_some_and(|region| {
+                let spared =
+                    closed.stop.filter(|_| !closed.is_home_only).and_then(|stop| stop.spared.as_ref());
+                let is_premium_usual = spared.is_some_and(|spared| spared.contains(&region.toll(true)));
+                let is_domestic = code == home.code() && self.may_begin_national(national);
+                closed.has(region.toll(false)) && !(self.is_free(region) || is_premium_usual || is_domestic)
+            })
+        };
+        let mut all = Verdicts::new();
+        for first in '1'..='9' {
+            let codes = Region::codes().filter(|code| code.to_string().starts_with(first));
+            let starts = codes.flat_map(|code| areas(code).into_iter().map(move |area| (code, area)));
+            let each = Verdicts::from_iter(
+                starts.map(|(code, area)| (format!("{code}{area}"), is_closed(code, &area))),
+            );
+            let of_most = each.len() < 2 * each.values().filter(|is_toll| **is_toll).count();
+            all.extend(each.into_iter().filter(|(_, is_toll)| *is_toll != of_most));
+            all.insert(first.to_string(), of_most);
+        }
+        // This one must also outrank the prefixes of another exit code that it begins.
+        all.entry(home.code().to_string()).or_insert(false);
+        if closed.has(home.toll(true)) {
+            let starts = (100..1_000).map(|start: u16| start.to_string());
+            let premium =
+                starts.filter(|start| home.premium().can_begin(start) && !self.may_begin_national(start));
+            all.extend(premium.map(|start| (format!("{}{start}", home.code()), true)));
+        }
+        all
+    }
+
+    /// The shortest exit codes of the home, and all that a carrier takes beside them.
+    fn exits(&self, home: &Region) -> Vec<String> {
+        let mut all = vec![COMMON_EXIT.to_owned()];
+        let mut starts = vec![String::new()];
+        for _ in 0..MAX_EXIT {
+            let longer =
+                starts.iter().flat_map(|start| ('0'..='9').map(move |digit| format!("{start}{digit}")));
+            starts = longer.filter(|start| home.exits().can_begin(start)).collect();
             all.extend(
-                (200..1_000)
-                    .filter(|area| is_toll(*area) != of_most)
-                    .map(|area| (format!("1{area}"), !of_most)),
+                starts.iter().filter(|exit| home.exits().matches(exit) && *exit != COMMON_EXIT).cloned(),
             );
         }
-        all.extend(premium_prefixes(home).map(|prefix| (format!("{}{prefix}", home.country_code()), true)));
+        all.truncate(MAX_EXITS);
+        all.extend(PLUSES.map(str::to_owned));
+        all.extend(self.format.is_e164.then(String::new));
         all
     }
 
-    fn exits(&self) -> Vec<String> {
-        let pattern =
-            self.home.and_then(|home| Some(home.international_prefix()?.as_str())).unwrap_or_default();
-        let mut all = Vec::from_iter(COMMON_EXITS.into_iter().chain([pattern]).map(str::to_owned));
-        if !crate::is_digits(pattern) {
-            let of_length = |length| {
-                (0..10_u32.pow(length)).map(move |own| format!("{own:0length$}", length = length as usize))
-            };
-            all.extend((2..=EXIT_DIGITS).flat_map(of_length).filter(|own| own.starts_with(['0', '1', '8'])));
-        }
-        // One that begins a longer one would take the rest of that for a calling code.
-        let is_whole = |exit: &String| {
-            (1..=9).all(|next| self.exit_of(&format!("{exit}{next}{FILLING}")) == Some(exit.len()))
-        };
-        all.retain(is_whole);
-        all.sort();
-        all.dedup();
-        all.extend(PLUSES.map(str::to_owned));
-        all
+    fn may_begin_national(&self, digits: &str) -> bool {
+        self.home_regions().any(|region| region.ordinary().can_begin(digits))
+    }
+
+    /// Whether a valid number at home may begin like this, without an exit code.
+    fn may_begin_domestic(&self, home: &Region, text: &str) -> bool {
+        let code = home.code().to_string();
+        let bare = self.takes_bare_numbers().then_some("");
+        let mut starts = bare.into_iter().chain(home.data.national_prefix()).chain([code.as_str()]);
+        starts.any(|start| text.strip_prefix(start).is_some_and(|national| self.may_begin_national(national)))
     }
 }
 
-/// The first three digits of premium numbers, as far as no ordinary number has them.
-fn premium_prefixes(country: &Metadata) -> impl Iterator<Item = String> {
-    let numbers = |prefix: String| {
-        let fill = move |length| Some(format!("{prefix}{FILLING}").get(..length)?.to_owned());
-        (MIN_DIGITS..=MAX_DIGITS).filter_map(fill)
+/// The first digits that tell the countries of a calling code apart.
+fn areas(code: u16) -> Vec<String> {
+    let all = match code {
+        NANP => 200..1_000,
+        _ if SPLIT_CODES.contains(&code) => 0..10,
+        _ => return vec![String::new()],
     };
-    let kinds = country.descriptors();
-    let is_other = move |own: &str| {
-        is_ordinary(country, own)
-            || [kinds.shared_cost(), kinds.personal_number()].iter().any(|kind| has(*kind, own))
+    all.map(|area: u16| area.to_string()).collect()
+}
+
+/// Whether a text that begins with this exit code may also be a call home through another one.
+fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
+    let begins_longer =
+        !exit.is_empty() && text.get(..=exit.len()).is_some_and(|start| home.exits().can_begin(start));
+    let calls_home = |length: usize| {
+        text.split_at_checked(length).is_some_and(|(other, rest)| {
+            (other == COMMON_EXIT || home.exits().matches(other))
+                && rest.starts_with(&home.code().to_string())
+        })
     };
-    (100..1_000).map(|prefix: u16| prefix.to_string()).filter(move |prefix| {
-        let all = || (0..=9).flat_map(|next| numbers(format!("{prefix}{next}")));
-        all().any(|own| has(kinds.premium_rate(), &own)) && !all().any(|own| is_other(&own))
-    })
+    let is_exit = exit.is_empty() && home.exits().can_begin(text);
+    begins_longer || is_exit || (1..=MAX_EXIT).filter(|length| *length != exit.len()).any(calls_home)
+}
+
+/// A prefix as it is dialled, and with the escapes of a URI.
+fn as_in_uri(prefix: &str) -> Vec<String> {
+    let mut both = vec![prefix.to_owned(), prefix.replace('#', "%23").replace('+', "%2B")];
+    both.dedup();
+    both
 }

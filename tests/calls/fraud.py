@@ -22,6 +22,8 @@ TRIES, MOST_CALLS, ENDED_WITHIN = 20, 12, 10
 REACTION = 3
 # The slow thief has so many calls, which pass 90 minutes together after so many seconds.
 FEW, LONG = 4, 1350
+# At the defaults: a thief's tries and the seconds between them, and the office's partner in Turkey.
+DEFAULT_TRIES, DEFAULT_PAUSE, PARTNER = 60, 0.5, "00905325550101"
 
 
 @dataclass
@@ -53,7 +55,13 @@ exten => _+X.,1,Goto(out,${{EXTEN}},1)
 exten => _77XX,1,Goto(out,${{FORWARD}}00${{EXTEN:2}},1)
 [out]
 exten => _[+0-9]X.,1,Set(CALLERID(num)={own})
+ same => n,GotoIf($["${{AS_FREEPBX}}" = "yes"]?macro)
  same => n,Dial(PJSIP/${{EXTEN}}@by-${{TRUNK}})
+ same => n,Hangup()
+ same => n(macro),Set(OUTNUM=${{EXTEN}})
+ same => n,Goto(macro-dialout-trunk,s,1)
+[macro-dialout-trunk]
+exten => s,1,Dial(PJSIP/${{OUTNUM}}@by-${{TRUNK}},300,T)
 END
 systemctl restart asterisk
 """
@@ -82,13 +90,14 @@ async def dial(peer: Peer, number: str) -> int:
 class Office:
     """A customer whose toll fraud is stopped, with his carrier. He keeps no records of calls."""
 
-    def __init__(self, lab: Hoster, customer: str, country: str, certificate: Path) -> None:
+    def __init__(self, lab: Hoster, customer: str, country: str, certificate: Path, is_enforced: bool = True) -> None:
         self.lab, self.plan, self.chance = lab, PLANS[country], Random(lab.chance.random())
         self.server = server = lab.server("asterisk", customer)
         self.carrier = Carrier(f"198.19.{server.place}.1", certificate)
         lab.host.inside(server.name, "sh", "-e", given=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
         server.await_sip()
-        lab.host.palisade(f"calls fraud {customer} --mode enforce")
+        if is_enforced:
+            lab.host.palisade(f"calls fraud {customer} --mode enforce --home-country {country}")
         lab.host.palisade(f"calls keep --customer {customer} --summary-days 0 --confirm")
         self.ports = itertools.count(6000)
 
@@ -165,6 +174,42 @@ class Office:
                 await phone.ask(phone.in_dialog("BYE"))
         return len(stolen()), max(item.ended - max(item.began, restricted_at) for item in stolen())
 
+    async def at_the_defaults(self, transport: str, target: str) -> int:
+        """Returns the thief's calls on the bill. Meanwhile the office calls its partner, a neighbour and the emergency number."""
+        await self.asterisk(f"dialplan set global TRUNK {transport}")
+        async with self.carrier.serving(), contextlib.AsyncExitStack() as undo:
+            honest = [await self.honest_call(undo, number) for number in (self.plan.home, PARTNER)]
+
+            async def attack() -> None:
+                for turn in range(DEFAULT_TRIES):
+                    undo.callback(asyncio.create_task(self.steal(undo, "one account", transport, turn, f"{target}{turn:02}")).cancel)
+                    await asyncio.sleep(DEFAULT_PAUSE)
+
+            def stolen() -> list[Item]:
+                return [item for item in self.carrier.bill.values() if item.number.startswith(target)]
+
+            attacking = asyncio.create_task(attack())
+            undo.callback(attacking.cancel)
+            await until("the alert says what is stopped", lambda: "are stopped" in self.alert()["text"], 20)
+            honest += [await self.honest_call(undo, number) for number in (PARTNER, self.plan.home, self.plan.emergency)]
+            await attacking
+            await until("the thief's calls end", lambda: all(item.ended for item in stolen()), ENDED_WITHIN)
+            require(not any(item.ended for _, item in honest), "an honest call was ended")
+            count = len(stolen())
+            if transport == "udp":
+                status = await asyncio.wait_for(dial(await self.peer(undo, 100, 250), "005352345678"), 8)
+                require(status == 480, f"a call to another new country is answered with {status}")
+                await self.honest_call(undo, f"002345{self.plan.emergency}")
+                await self.honest_call(undo, f"0023456789012{self.plan.emergency}")
+            await asyncio.to_thread(self.lab.host.palisade, f"calls allow {self.server.name}")
+            await until("the alert ends", lambda: not self.alert()["text"], 20)
+            await asyncio.sleep(3)
+            allowed = [await self.honest_call(undo, f"{target}{turn}") for turn in range(70, 76)]
+            await asyncio.sleep(3)
+            require(not any(item.ended for _, item in allowed) and not self.alert()["text"], "the allowed country is not remembered")
+        await self.asterisk("channel request hangup all")
+        return count
+
     async def lift(self) -> None:
         await self.asterisk("channel request hangup all")
         await asyncio.to_thread(self.lab.host.palisade, f"server set {self.server.name} --trunks on")
@@ -180,7 +225,7 @@ class Office:
             require(await dial(caller, "600") == 200, "an incoming call has failed")
             await asyncio.sleep(3)
             receive, caller.receive = caller.receive, lambda said: got.append(said.text.split()[1])
-            for number in (caller.account, "+25290999999"):
+            for number in (caller.account, "+25290654321"):
                 line = f"INVITE sip:{number}@{caller.address}:{caller.port} SIP/2.0"
                 await asyncio.to_thread(self.lab.host.inside, self.server.name, "bash", "-c", f"echo -n '{line}' >/dev/udp/{caller.address}/{caller.port}")
             await asyncio.sleep(0.5)
@@ -212,10 +257,28 @@ class Office:
         return results
 
 
-def search(lab: Hoster) -> None:
+def make_certificate(lab: Hoster) -> Path:
     lab.logs.mkdir(exist_ok=True)
     certificate = lab.logs / "carrier.pem"
     run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=carrier", "-keyout", certificate, "-out", certificate)
+    return certificate
+
+
+def defaults(lab: Hoster) -> None:
+    """Nothing is set. Over TLS only the hook can refuse calls, and there Asterisk dials as FreePBX does."""
+    certificate = make_certificate(lab)
+    for transport in ("udp", "tls"):
+        office = Office(lab, f"default-{transport}", "DE", certificate, is_enforced=False)
+        if transport == "tls":
+            asyncio.run(office.asterisk("dialplan set global AS_FREEPBX yes"))
+        calls = asyncio.run(office.at_the_defaults(transport, "002526123456"))
+        with lab.checks.that(f"at the defaults over {transport}: {calls} of {DEFAULT_TRIES} calls on the bill, and the office's calls go on"):
+            require(calls <= MOST_CALLS, "too many")
+        lab.remove_customer(office.server)
+
+
+def search(lab: Hoster) -> None:
+    certificate = make_certificate(lab)
     offices = [Office(lab, country.lower() + "-office", country, certificate) for country in PLANS]
     cases = list(itertools.product(THIEVES, TRANSPORTS))
     lab.chance.shuffle(cases)

@@ -28,7 +28,8 @@ from rack import Failure, SetupError, exit_on_signals
 AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
                   "clean": blame.clean, "faults": blame.planted}
 # They run in this order. `move` adds hosts.
-ONCE = {"search": drawn.search, "fraud": fraud.search, "share": records.share, "named": records.named, "alerts": blame.alerts,
+ONCE = {"search": drawn.search, "fraud-defaults": fraud.defaults, "fraud": fraud.search,
+        "share": records.share, "named": records.named, "alerts": blame.alerts,
         "privacy": records.privacy, "machine": figures.machine, "cost": load.cost, "floods": load.floods, "full": load.full, "move": records.move}
 WITHOUT_TEMPLATES = {"share", "named", "machine", "cost"}
 

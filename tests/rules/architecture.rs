@@ -33,7 +33,10 @@ const ALLOWED: &[(&str, &str)] = &[
     ("engines", "log-format engine-protocol btrfs-calls numbering traffic"),
     ("node", "log-format consensus projections"),
     ("config", "actuators api-types consensus engines log-format node projections"),
-    ("cli", "actuators api-types config consensus engine-protocol engines log-format node projections"),
+    (
+        "cli",
+        "actuators api-types config consensus engine-protocol engines log-format node numbering projections",
+    ),
     (
         "host",
         "actuators api api-types calls config consensus engine-protocol engines log-format node projections sensors sip",

@@ -24,6 +24,7 @@ mod test_call;
 #[cfg(test)]
 mod tests;
 mod ties;
+mod tolls;
 mod usage;
 mod vps;
 

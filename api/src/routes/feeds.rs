@@ -58,6 +58,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     }
     let mode = match mode {
         Some(typed) => RuleMode::from_name(typed.as_str())
+            .filter(|mode| RuleMode::COMMON.contains(mode))
             .ok_or_else(|| ApiError::invalid_field("mode", "choose enforce, observe or off"))?,
         None => held.as_ref().map_or(RuleMode::Enforce, |held| held.mode),
     };

@@ -84,7 +84,7 @@ async fn the_document_is_served_unchanged() {
 }
 
 /// Paths with the schemas of their answers.
-const READS: [(&str, &str); 84] = [
+const READS: [(&str, &str); 86] = [
     ("/outages", "OutageList"),
     ("/vps", "VpsList"),
     ("/vps-names", "VpsNameList"),
@@ -128,6 +128,8 @@ const READS: [(&str, &str); 84] = [
     ("/calls/settings", "CallSettings"),
     ("/partitions/system/calls", "CallSettings"),
     ("/partitions/system/tolls", "TollSettings"),
+    ("/partitions/system/home", "Home"),
+    ("/calls/home", "Home"),
     ("/me", "Me"),
     ("/users", "UserList"),
     ("/tokens", "ApiTokenList"),

@@ -75,6 +75,8 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
         (Method::PATCH, "calls/settings?confirm=true", numbers("message_days", 2)),
         (Method::PATCH, "partitions/bank/calls?confirm=true", numbers("message_days", 1)),
         (Method::PUT, "partitions/bank/tolls", texts("mode", ["enforce", "observe"])),
+        (Method::PUT, "partitions/bank/home", texts("country", ["DE", "AT"])),
+        (Method::PUT, "calls/home", texts("country", ["DE", "AT"])),
         (Method::PUT, "readiness/defaults", texts("failover", ["manual", "automatic"])),
         (Method::PUT, "capacity", numbers("memory_percent", 120)),
         (Method::PATCH, "tunnels", texts("encrypt", ["always", "never"])),

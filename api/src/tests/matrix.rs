@@ -32,7 +32,9 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "phones" | "vps-names" | "outages" | "log" | "events" => (VIEW, false),
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
         "vps-batches" => (if enters_a_server(route) { "AP" } else { VIEW }, false),
-        "calls" if route.path.ends_with("/settings") => (by_method(VIEW, "A"), true),
+        "calls" if route.path.ends_with("/settings") || route.path.ends_with("/home") => {
+            (by_method(VIEW, "A"), true)
+        }
         "acme" => (by_method(VIEW, "A"), true),
         "certificates" => (by_method(VIEW, "AP"), false),
         "calls" => (OPERATE, false),
@@ -137,6 +139,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let is_about_all = path.contains("/holdings")
         || path.starts_with("/removed-partitions/")
         || (route.method == Method::PUT && ["/acme", "/partitions/{partition}/tolls"].contains(&path))
+        || (route.method == Method::PUT && path.ends_with("/home"))
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
@@ -161,6 +164,7 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
                     "/partitions/{partition}",
                     "/partitions/{partition}/calls",
                     "/partitions/{partition}/tolls",
+                    "/partitions/{partition}/home",
                     "/partitions/{partition}/certificate-names",
                 ]
                 .contains(&path))

@@ -426,6 +426,75 @@ pub struct PatchCallSettings {
     pub size_bytes: Option<u64>,
 }
 
+words! {
+    /// Why toll fraud at a server would not be stopped by itself.
+    TollGap {
+        Off = "off",
+        Observed = "observed",
+        WatchOnly = "watch_only",
+        OlderHost = "older_host",
+        NoHome = "no_home",
+        Unconfirmed = "unconfirmed",
+    }
+}
+
+words! {
+    /// Where a server's home country comes from.
+    HomeSource { Server = "server", Customer = "customer", Learned = "learned", Cluster = "cluster" }
+}
+
+/// How a server is protected from toll fraud.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct VpsTolls {
+    /// Null if a burst of its calls would be stopped.
+    pub gap: Option<TollGap>,
+    /// The gap in words.
+    pub detail: Option<String>,
+    pub home_source: Option<HomeSource>,
+    /// The prefixes that were set for its trunks.
+    pub trunk_prefixes: Vec<String>,
+    /// Those that its answered calls have shown.
+    pub learned_prefixes: Vec<String>,
+    /// The answered calls of about a day whose numbers could not be read. There may be up to twice
+    /// as many.
+    pub unreadable_calls: u32,
+    /// The destinations that a burst has closed, such as +252 SO.
+    pub stopped: Vec<String>,
+    /// Whether all other costly destinations that are new to it are closed too.
+    pub stops_new: bool,
+}
+
+/// The servers at which toll fraud would not be stopped by itself, for one reason.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct OpenToFraud {
+    pub reason: TollGap,
+    /// Their names.
+    pub servers: Vec<String>,
+    /// The reason in words.
+    pub detail: String,
+}
+
+/// The home country of the cluster or of a customer.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Home {
+    /// A code such as DE; null if none is set.
+    pub country: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct PutHome {
+    /// A code such as DE. An empty text removes the setting.
+    pub country: String,
+}
+
 /// What toll fraud leads to at a customer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]

@@ -23,6 +23,8 @@ pub struct Readiness {
     /// The servers that grant long registrations. After a failover, a phone that has registered since
     /// the last copy may not ring until it registers again. That is no gap.
     pub long_registrations: Vec<String>,
+    /// The running servers at which toll fraud would not be stopped by itself. That is no gap.
+    pub open_to_fraud: Vec<super::OpenToFraud>,
     pub defaults: SafetyDefaults,
 }
 

@@ -210,12 +210,16 @@ pub struct PatchVps {
     pub protection: Option<VpsProtection>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trunks: Option<Trunks>,
-    /// A country code such as DE. An empty text leaves the country to be learned.
+    /// A country code such as DE. An empty text takes the customer's, a learned one, or the
+    /// cluster's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home_country: Option<String>,
     /// The countries whose ordinary numbers count as those at home.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub always_call: Option<Vec<String>>,
+    /// What the server puts before the numbers that it sends to its carriers, such as 002345.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trunk_prefixes: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

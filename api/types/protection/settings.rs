@@ -15,7 +15,7 @@ words! {
 
 words! {
     /// What a rule or a feed does.
-    RuleMode { Off = "off", Observe = "observe", Enforce = "enforce" }
+    RuleMode { Off = "off", Observe = "observe", Enforce = "enforce", StopNew = "stop-new" }
 }
 
 words! {

@@ -10,7 +10,7 @@ use thiserror::Error;
 use super::named::named;
 use super::{
     AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, InboundPorts,
-    OtherServers, OwnFailover, Reachability, ServiceCheck, Swap, Trunks, VpsSpec,
+    OtherServers, OwnFailover, Reachability, ServiceCheck, Swap, TollStop, TrunkPrefixes, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
 
@@ -113,12 +113,17 @@ vps_options! {
     AlwaysCall(AlwaysCalled) = always_call, level 17;
     /// Who may reach which of the server's ports.
     Ports(InboundPorts) = ports, level 18;
+    /// What it puts before the numbers that it sends to its carriers.
+    TrunkPrefixes(TrunkPrefixes) = trunk_prefixes, level 18;
+    /// The destinations that a burst of calls has closed to it.
+    TollStop(TollStop) = toll_stop, level 18;
 }
 
 impl VpsOption {
     /// Whether it says which numbers the server may call.
     pub const fn is_about_tolls(&self) -> bool {
         matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
+            || matches!(self, Self::TrunkPrefixes(_) | Self::TollStop(_))
     }
 
     /// Whether it says how the server is copied, taken over or placed.
@@ -155,6 +160,21 @@ impl VpsSpec {
     /// Whether its calls to foreign and premium numbers are stopped.
     pub fn is_home_only(&self) -> bool {
         VpsOption::home_only(&self.options).is_some()
+    }
+
+    /// The destinations that a burst of calls has closed to it.
+    pub fn toll_stop(&self) -> Option<&TollStop> {
+        VpsOption::toll_stop(&self.options)
+    }
+
+    /// Whether any of its calls are stopped for their destination.
+    pub fn stops_tolls(&self) -> bool {
+        self.is_home_only() || self.toll_stop().is_some()
+    }
+
+    /// The prefixes that were set for its trunks.
+    pub fn trunk_prefixes(&self) -> &[String] {
+        VpsOption::trunk_prefixes(&self.options).map_or(&[], |prefixes| &prefixes.0)
     }
 
     /// The country that was set as its home.
@@ -198,7 +218,7 @@ impl VpsSpec {
             matches!(option, VpsOption::Check(_) | VpsOption::RestartWhenSilent(_) | VpsOption::Priority(_))
                 || matches!(option, VpsOption::Reachability(_))
                 || option.is_about_safety()
-                || (option.is_about_tolls() && !self.is_home_only())
+                || (option.is_about_tolls() && !self.stops_tolls())
         };
         self.options.iter().filter(move |option| !is_of_host(option))
     }

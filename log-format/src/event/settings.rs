@@ -265,18 +265,33 @@ named! {
         Observe = "observe",
         /// The source is blocked.
         Enforce = "enforce",
+        /// Only for [`Rule::AccountFraud`]: calls to new costly destinations are stopped.
+        StopNew = "stop-new",
     }
 }
 
 impl RuleMode {
-    /// The mode of a rule that is not set. Three rules only observe:
+    /// The modes that every rule and every feed can have.
+    pub const COMMON: [Self; 3] = [Self::Off, Self::Observe, Self::Enforce];
+
+    /// The mode of a rule that is not set. Three rules are not enforced:
     ///
     /// - [`Rule::NotSip`]: browsers, monitors and crawlers speak HTTP to any port.
     /// - [`Rule::TlsSessions`]: load balancers open empty TLS sessions as health checks.
-    /// - [`Rule::AccountFraud`]: the calls may be real, and enforcing it ends them.
+    /// - [`Rule::AccountFraud`]: the calls may be real, and enforcing it ends the usual ones too.
     pub const fn standard(rule: Rule) -> Self {
-        let only_observes = matches!(rule, Rule::NotSip | Rule::TlsSessions | Rule::AccountFraud);
-        if only_observes { Self::Observe } else { Self::Enforce }
+        if matches!(rule, Rule::AccountFraud) {
+            Self::StopNew
+        } else if matches!(rule, Rule::NotSip | Rule::TlsSessions) {
+            Self::Observe
+        } else {
+            Self::Enforce
+        }
+    }
+
+    /// Whether a rule can have this mode.
+    pub const fn fits(self, rule: Rule) -> bool {
+        !matches!(self, Self::StopNew) || matches!(rule, Rule::AccountFraud)
     }
 }
 

@@ -658,5 +658,11 @@ events! {
         0x0c90 TestCallSet(TestCallSet), schema 1, Audit, level 18;
         /// A host has called the echo of a server.
         0x0c91 TestCallMade(TestCallMade), schema 1, Audit, level 18;
+        /// A host has learned how its server writes numbers for its carriers.
+        0x0c92 DiallingLearned(DiallingLearned), schema 1, Control, level 18;
+        /// The cluster or a customer has another home country.
+        0x0c93 HomeCountrySet(HomeCountrySet), schema 1, Audit, level 18;
+        /// A user has found a server's stopped calls legitimate.
+        0x0c94 TollsAllowed(TollsAllowed), schema 1, Audit, level 18;
     }
 }

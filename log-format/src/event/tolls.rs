@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Country, Fields, RuleMode, Subject};
 use crate::time::Timestamp;
 
-/// The country in which a server's calls are at home; `None`: it is learned.
+/// The country in which a server's calls are at home; `None`: its customer's, a learned one, or the
+/// cluster's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct HomeCountry(pub Option<Country>);
 
@@ -51,6 +52,142 @@ impl Display for Toll {
     }
 }
 
+impl Toll {
+    /// The first few of these destinations, as part of a sentence.
+    pub fn in_words(tolls: &[Self]) -> String {
+        const NAMED: usize = 4;
+        let names = Vec::from_iter(tolls.iter().take(NAMED).map(ToString::to_string)).join(", ");
+        if tolls.len() <= NAMED { names } else { format!("{names} and {} more", tolls.len() - NAMED) }
+    }
+}
+
+/// What a server puts before the numbers that it sends to its carriers, sorted.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct TrunkPrefixes(pub Vec<String>);
+
+impl TrunkPrefixes {
+    /// The most prefixes that are set, and the most that are learned.
+    pub const MAX: usize = 6;
+    /// The most characters of one.
+    pub const MAX_LENGTH: usize = 16;
+
+    /// Whether each of these could be dialled, and they are not too many.
+    pub fn are_sound(prefixes: &[String]) -> bool {
+        let is_dialled = |sign: u8| sign.is_ascii_digit() || b"*#+".contains(&sign);
+        let is_sound = |prefix: &String| prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(is_dialled);
+        prefixes.len() <= Self::MAX && prefixes.iter().all(is_sound)
+    }
+}
+
+impl Display for TrunkPrefixes {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0.join(","))
+    }
+}
+
+/// The destinations that a burst of calls has closed to a server. The default closes none.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct TollStop {
+    /// Those of the burst, sorted.
+    pub burst: Vec<Toll>,
+    /// While the alert is open, all costly destinations are stopped but these, which are sorted.
+    pub spared: Option<Vec<Toll>>,
+    /// When the burst has last grown.
+    pub since: Timestamp,
+    /// What its calls had before their exit code, such as `*67`.
+    pub leads: Vec<String>,
+    /// Whether the trunk takes a calling code without a plus or an exit code.
+    pub is_e164: bool,
+}
+
+impl TollStop {
+    /// The most destinations in each of its lists.
+    pub const MAX: usize = 256;
+
+    /// Whether it keeps its bounds and its order.
+    pub fn is_sound(&self) -> bool {
+        let mut lists = [&self.burst].into_iter().chain(&self.spared);
+        lists.all(|list| list.len() <= Self::MAX && list.is_sorted()) && TrunkPrefixes::are_sound(&self.leads)
+    }
+}
+
+impl Display for TollStop {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(&Toll::in_words(&self.burst))?;
+        out.write_str(if self.spared.is_some() { " and other new costly destinations" } else { "" })
+    }
+}
+
+/// How a telephone system writes numbers for its carriers, as its answered calls show it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Dialling {
+    /// The country of its own number.
+    pub home: Option<Country>,
+    /// The home in which domestic calls have confirmed the next two fields.
+    pub confirmed_in: Option<Country>,
+    /// What stood before the numbers of such calls, the oldest first. Empty text is no prefix.
+    pub prefixes: Vec<String>,
+    /// Whether such a number had its calling code without a plus or an exit code.
+    pub is_e164: bool,
+    /// The answered calls of the day before `at` whose numbers could not be read.
+    pub unreadable: u32,
+    /// Whether many of those came within an hour.
+    pub is_burst: bool,
+    /// When this was found.
+    pub at: Timestamp,
+}
+
+/// A host has learned how its server writes numbers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiallingLearned {
+    /// The virtual server.
+    pub subject: Subject,
+    /// What is known from now on.
+    pub dialling: Dialling,
+}
+
+impl DiallingLearned {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.list("home", self.dialling.home.iter());
+        out.list("confirmed_in", self.dialling.confirmed_in.iter());
+        out.strings("prefixes", &self.dialling.prefixes);
+        out.word("unreadable", self.dialling.unreadable);
+    }
+}
+
+/// The cluster or a customer has another home country.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct HomeCountrySet {
+    /// The customer; `None`: the cluster.
+    pub partition: Option<String>,
+    /// The country; `None` removes it.
+    pub country: Option<Country>,
+}
+
+impl HomeCountrySet {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.partition.iter().for_each(|partition| out.string("partition", partition));
+        out.list("country", self.country.iter());
+    }
+}
+
+/// A user has found a server's stopped calls legitimate. Their destinations are usual from now on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TollsAllowed {
+    /// The virtual server.
+    pub subject: Subject,
+    /// The destinations.
+    pub tolls: Vec<Toll>,
+}
+
+impl TollsAllowed {
+    pub(super) fn list_fields(&self, out: &mut Fields) {
+        self.subject.list_fields(out);
+        out.strings("destinations", &Vec::from_iter(self.tolls.iter().map(ToString::to_string)));
+    }
+}
+
 /// How much a system calls such numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TollLoad {
@@ -78,7 +215,7 @@ pub struct UsualToll {
 /// What is usual for a telephone system.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CallHabits {
-    /// The country of its own numbers.
+    /// The home that 0.3.0 has guessed. It is not used.
     pub home: Option<Country>,
     /// When the learning has begun.
     pub since: Timestamp,

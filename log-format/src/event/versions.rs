@@ -5,8 +5,8 @@ use super::spec_v1::SchemaOne;
 use super::{
     Abuse, AttackEvent, BatchAction, BlockScope, ComputeEvent, DenylistEvent, Destination, Event,
     GuestAccess, HostEvent, HostRole, JobKind, Kind, LeftoverKind, MailEvent, MembershipEvent, NoteKind,
-    Output, PoolChange, PoolSite, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step, StoreKind,
-    Topic, Virtualization, VpsSpec,
+    Output, PoolChange, PoolSite, RuleMode, SettingChange, SettingsEvent, SnapshotPurpose, Source, Step,
+    StoreKind, Topic, Virtualization, VpsSpec,
 };
 use crate::codec::{CodecError, ERASED};
 use crate::ids::Level;
@@ -114,6 +114,10 @@ pub enum Feature {
     EncryptedTunnels,
     /// Moves and restore tests know whether a server has answered on the phones' way.
     PhonesWay,
+    /// The log has home countries and the formats of trunks, and a burst of calls is stopped.
+    TollStops,
+    /// A failed update that has changed nothing is not rolled back.
+    UnchangedUpdates,
 }
 
 impl Feature {
@@ -159,6 +163,8 @@ impl Feature {
             | Self::TestCalls
             | Self::EncryptedTunnels
             | Self::PhonesWay
+            | Self::TollStops
+            | Self::UnchangedUpdates
             | Self::ChosenSettings => 18,
         };
         Level::new(first) <= level
@@ -196,17 +202,13 @@ impl Event {
     /// The highest level among the variants in it that are younger than its schema.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a test compares all events with golden/levels.txt")]
     fn level_of_variants(&self) -> Option<Level> {
-        let of_options = |spec: &VpsSpec| spec.options.iter().map(|option| option.level()).max();
         match self {
             Self::Compute(event) => match &**event {
-                ComputeEvent::VpsAdded(added) => of_options(&added.profile),
-                ComputeEvent::ServerRemembered(known) => of_options(&known.profile),
-                ComputeEvent::VpsChanged(changed) => {
-                    of_options(&changed.before).max(of_options(&changed.after))
-                }
-                ComputeEvent::PointKept(kept) => {
-                    of_options(&kept.point.profile).max(kept.point.keeper.level())
-                }
+                ComputeEvent::VpsAdded(added) => added.profile.level(),
+                ComputeEvent::ServerRemembered(known) => known.profile.level(),
+                ComputeEvent::VpsChanged(changed) => changed.before.level().max(changed.after.level()),
+                ComputeEvent::PointKept(kept) => kept.point.profile.level().max(kept.point.keeper.level()),
+                ComputeEvent::PartitionTollsSet(set) => set.mode?.level(),
                 ComputeEvent::PointLost(lost) => lost.keeper.level(),
                 ComputeEvent::PointChecked(checked) => checked.keeper.level(),
                 ComputeEvent::JobStarted(started) => started.work.level(),
@@ -215,7 +217,7 @@ impl Event {
                     Output::Arrived(_) | Output::Cancelled(_) => Some(Level::new(14)),
                     Output::Measured(_) | Output::Fenced(_) => Some(Level::new(16)),
                     Output::Ran(_) | Output::UnpackedExport(_) => Some(Level::new(17)),
-                    Output::Reached => Some(Level::new(18)),
+                    Output::Reached | Output::Unchanged(_) => Some(Level::new(18)),
                     _ => None,
                 }),
                 ComputeEvent::BatchOrdered(order) => {
@@ -253,10 +255,9 @@ impl Event {
             Self::Denylist(DenylistEvent::AddressBlocked(blocked)) => {
                 blocked.scope.is_at_system().then_some(Level::new(16))
             }
-            Self::Settings(SettingsEvent::Changed(changed)) => changed
-                .changes
-                .contains(&SettingChange::BlockScope(BlockScope::Servers))
-                .then_some(Level::new(17)),
+            Self::Settings(SettingsEvent::Changed(changed)) => {
+                changed.changes.iter().filter_map(SettingChange::level).max()
+            }
             Self::Host(HostEvent::Enrolled(enrolled)) => enrolled.role.level(),
             Self::Membership(MembershipEvent::JoinTokenIssued(issued)) => issued.role.level(),
             Self::Mail(event) => match &**event {
@@ -264,6 +265,34 @@ impl Event {
                 _ => None,
             },
             _ => None,
+        }
+    }
+}
+
+impl VpsSpec {
+    /// The highest level among its options and the modes of its rules.
+    fn level(&self) -> Option<Level> {
+        let of_modes = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());
+        self.options.iter().map(|option| option.level()).chain(of_modes).max()
+    }
+}
+
+impl SettingChange {
+    /// The level of a value that is younger than `SettingsChanged`.
+    fn level(&self) -> Option<Level> {
+        if let Self::RuleMode { mode, .. } = self {
+            return mode.level();
+        }
+        (*self == Self::BlockScope(BlockScope::Servers)).then_some(Level::new(17))
+    }
+}
+
+impl RuleMode {
+    /// The level of a mode that is younger than the events that carry it.
+    const fn level(self) -> Option<Level> {
+        match self {
+            Self::Off | Self::Observe | Self::Enforce => None,
+            Self::StopNew => Some(Level::new(18)),
         }
     }
 }

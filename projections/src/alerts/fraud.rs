@@ -1,5 +1,5 @@
-//! The alert about possible toll fraud. It is in the log for good, so it names no account and no
-//! caller.
+//! The alerts about possible toll fraud, about what it has stopped, and about numbers that cannot
+//! be read. They are in the log for good, so they name no account and no caller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::{About, AlertKind, Findings};
 use crate::alert_kinds::FRAUD_LASTS;
-use crate::decide::Vps;
+use crate::decide::{TollGap, Vps};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
 use crate::read::{Hosting, ReadModels};
 
@@ -53,27 +53,83 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let newest = recent(shown.views, shown.now).filter(|(_, noted)| victims.insert(noted.victim));
     for (at, noted) in newest.take(MAX_SYSTEMS) {
         let (about, vps) = subject(shown, at, noted);
-        let (name, is_restricted) = (about.name(), vps.is_some_and(|vps| vps.profile.is_home_only()));
-        let text = format!(
-            "{name}: {}{}",
-            fraud_calls(noted),
-            if is_restricted { "; it may now make only domestic calls" } else { "" }
-        );
+        let name = about.name();
+        let outcome = vps.map(|vps| outcome(shown, vps)).unwrap_or_default();
+        let text = format!("{name}: {}{outcome}", fraud_calls(noted));
         let remedy = match vps {
-            Some(_) if is_restricted => format!("{AFTERWARDS}; only then let it call abroad again"),
-            Some(vps) => {
-                let home =
-                    if shown.compute.home_country(vps).is_some() { "" } else { " --home-country COUNTRY" };
-                format!(
-                    "run `palisade server set {name} --trunks home{home}`, which still allows domestic and emergency calls; then {AFTERWARDS}"
-                )
-            }
+            Some(vps) => remedy(shown, vps, name),
             None => format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}"),
         };
         let alert = Alert { since: at, ..about.alert(AlertKind::TollFraud, &text, &remedy) };
-        if !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
+        let is_allowed = vps.is_some_and(|vps| at <= shown.compute.tolls_allowed_at(vps.id));
+        if !is_allowed && !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
             alerts.entry(alert.id.clone()).or_insert(alert);
         }
     }
+    for vps in shown.compute.servers().filter(|vps| vps.is_on) {
+        let is_told = |_: &Alert| alerts.contains_key(&About::server(vps).id(AlertKind::TollFraud));
+        findings.found.extend(calls_stopped(vps).filter(|alert| !is_told(alert)));
+        findings.found.extend(numbers_unreadable(shown, vps));
+    }
     findings.found.extend(alerts.into_values());
+}
+
+/// What is stopped at a server, or why nothing is, for the end of the alert's text.
+fn outcome(shown: Hosting<'_>, vps: &Vps) -> String {
+    if vps.profile.is_home_only() {
+        return "; it may now make only domestic calls".to_owned();
+    }
+    match (vps.profile.toll_stop(), shown.compute.toll_gap(vps, shown.views.settings.current())) {
+        (Some(stop), _) => format!("; calls to {stop} are stopped"),
+        (None, Some(TollGap::NoHome)) => {
+            "; nothing is stopped, since its home country is not known".to_owned()
+        }
+        (None, Some(gap)) => format!("; nothing is stopped, since {}", gap.reason()),
+        (None, None) => String::new(),
+    }
+}
+
+fn remedy(shown: Hosting<'_>, vps: &Vps, name: &str) -> String {
+    let if_legitimate = format!("if the calls are legitimate, run `palisade calls allow {name}`");
+    if vps.profile.is_home_only() {
+        return format!("{AFTERWARDS}; only then let it call abroad again; {if_legitimate}");
+    }
+    let home = if shown.compute.home_country(vps).is_some() { "" } else { " --home-country COUNTRY" };
+    let restrict = format!("`palisade server set {name} --trunks home{home}`");
+    if vps.profile.toll_stop().is_some() {
+        format!("{if_legitimate}; otherwise {AFTERWARDS}; {restrict} stops all foreign calls")
+    } else {
+        format!("run {restrict}, which still allows domestic and emergency calls; then {AFTERWARDS}")
+    }
+}
+
+/// A stop outlasts the alert that has caused it, and must not be forgotten then.
+fn calls_stopped(vps: &Vps) -> Option<Alert> {
+    let stop = vps.profile.toll_stop()?;
+    let about = About::server(vps);
+    let name = about.name();
+    let text = format!("{name}: calls to {stop} are still stopped after a burst");
+    let remedy = format!(
+        "run `palisade calls allow {name}` if they are legitimate, or else `palisade server set {name} --trunks on` once the hole is closed"
+    );
+    Some(about.alert(AlertKind::CallsStopped, &text, &remedy))
+}
+
+fn numbers_unreadable(shown: Hosting<'_>, vps: &Vps) -> Option<Alert> {
+    let dialling = shown.compute.dialling(vps.id).filter(|dialling| dialling.is_burst)?;
+    let about = About::server(vps);
+    let name = about.name();
+    let text = format!(
+        "{name}: the numbers of {} answered calls cannot be read, so they may be costly without being stopped",
+        dialling.unreadable
+    );
+    let remedy = match shown.compute.home_country(vps) {
+        None => format!(
+            "run `palisade server set {name} --home-country COUNTRY`, or `palisade calls fraud --home-country COUNTRY` for all servers"
+        ),
+        Some(home) => format!(
+            "look at `palisade server calls {name}`; if they are legitimate, correct its home {home}, or run `palisade server set {name} --trunk-prefix PREFIX`"
+        ),
+    };
+    Some(about.alert(AlertKind::NumbersUnreadable, &text, &remedy))
 }

@@ -112,7 +112,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 47;
+    pub(crate) const STATE_VERSION: u32 = 48;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -141,7 +141,7 @@ impl Model {
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
-                    self.settings.evolve(event);
+                    self.settings.evolve(&Settings::as_meant(event, self.level));
                     self.feeds.take_sealed_url(event);
                     self.endpoints.evolve(event, (index, at));
                 }

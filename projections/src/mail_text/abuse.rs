@@ -46,6 +46,10 @@ impl Writer<'_> {
         let lead = format!("The telephone system at {victim} has made {}.", fraud_calls(noted));
         let stop = match self.views.compute.sender_of(*victim).map(|vps| &vps.profile) {
             Some(spec) if spec.is_home_only() => "The server may now make only domestic calls.".to_owned(),
+            Some(spec) if let Some(stop) = spec.toll_stop() => format!(
+                "Calls to {stop} are stopped. If they are legitimate, this command lets them go on: palisade calls allow {}.",
+                visible(&spec.name)
+            ),
             Some(spec) => format!(
                 "This command stops them, while domestic and emergency calls continue: palisade server set {} --trunks home.",
                 visible(&spec.name)

@@ -91,7 +91,10 @@ impl Manifests<'_> {
         let own = spec.reachability().clone();
         spec.drop_reachability();
         let ports = VpsOption::ports(&spec.options).cloned();
-        spec.options.retain(|option| !matches!(option, VpsOption::Ports(_)));
+        let trunk_prefixes = spec.trunk_prefixes().to_vec();
+        spec.options.retain(|option| !matches!(option, VpsOption::Ports(_) | VpsOption::TrunkPrefixes(_)));
+        // A stop belongs to an alert of this cluster.
+        spec.options.retain(|option| !matches!(option, VpsOption::TollStop(_)));
         Manifest {
             format: Manifest::FORMAT,
             name: spec.name.clone(),
@@ -115,6 +118,7 @@ impl Manifests<'_> {
             outside: own.outside().cloned(),
             certificate_names: own.names,
             ports,
+            trunk_prefixes,
         }
     }
 }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    AlwaysCalled, Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite,
-    Problem, ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
+    Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
+    ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
 
@@ -664,8 +664,6 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
     };
     let mut addresses =
         profile.nics.iter().flat_map(|card| card.addresses.iter().filter_map(|own| config(card, own)));
-    let always = profile.is_home_only().then(|| AlwaysCalled(compute.always_called(profile)));
-    let is_own = |option: &&VpsOption| !matches!(option, VpsOption::AlwaysCall(_));
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
@@ -676,9 +674,9 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
         more_addresses: addresses.collect(),
         options: profile
             .engine_options()
-            .filter(is_own)
+            .filter(|option| !option.is_about_tolls())
             .cloned()
-            .chain(always.map(VpsOption::AlwaysCall))
+            .chain(compute.toll_options(profile))
             .collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,

@@ -235,6 +235,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::CallHabitsLearned(own) => {
             format!("The host has learned which foreign calls are usual for {}.", named(&own.subject.name))
         }
+        ComputeEvent::DiallingLearned(learned) => {
+            format!("The host has learned how {} writes telephone numbers.", named(&learned.subject.name))
+        }
+        ComputeEvent::TollsAllowed(allowed) => {
+            format!("The stopped calls of {} are legitimate, and may go on.", named(&allowed.subject.name))
+        }
+        ComputeEvent::HomeCountrySet(set) => format!(
+            "The home country of {} is {}.",
+            set.partition.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
+            set.country.map_or("not set".to_owned(), |country| country.to_string())
+        ),
         ComputeEvent::PartitionTollsSet(set) => format!(
             "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
             named(&set.partition),

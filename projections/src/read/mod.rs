@@ -121,7 +121,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 45;
+    pub(crate) const STATE_VERSION: u32 = 46;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -180,7 +180,7 @@ impl ReadModels {
                 self.denylist.evolve(denylist::Entry { index, command, at, envelope }, event);
             }
             Event::Settings(event) => {
-                self.settings.evolve(index, at, event);
+                self.settings.evolve(index, at, &crate::decide::Settings::as_meant(event, self.level));
                 self.feeds.take_sealed_url(event);
                 self.circumstances.set_geo_protection(index, self.settings.current().geo.is_on);
                 self.endpoints.evolve(event, (index, at));

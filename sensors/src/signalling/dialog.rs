@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use sip::{Message, StartLine, Uri};
+use sip::{Message, StartLine};
 
-use super::{Hop, user};
+use super::{Hop, number_in};
 
 /// A longer request would not fit into one packet.
 const MAX_BYTES: usize = 1_200;
@@ -39,7 +39,7 @@ impl Dialog {
                 let identity = ["p-asserted-identity", "p-preferred-identity", "remote-party-id"];
                 let asserted = values(message, &identity).next().unwrap_or_default();
                 let inside = asserted.split(['<', '>']).nth(1).unwrap_or(&asserted);
-                dialog.asserted = user(Uri::user_of(inside.as_bytes()));
+                dialog.asserted = number_in(inside.as_bytes());
                 let routes = Vec::from_iter(values(message, &["route"]));
                 dialog.for_peer = request(message, ("CANCEL", &line(uri), cseq), top_via(message), &routes);
             }
@@ -77,7 +77,7 @@ fn line(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes.get(..MAX_BYTES).unwrap_or(bytes)).replace(char::is_control, " ")
 }
 
-fn values<'a>(message: &Message<'a>, names: &'a [&str]) -> impl Iterator<Item = String> + use<'a> {
+pub(super) fn values<'a>(message: &Message<'a>, names: &'a [&str]) -> impl Iterator<Item = String> + use<'a> {
     let is_named = |name: &[u8]| names.iter().any(|own| name.eq_ignore_ascii_case(own.as_bytes()));
     message.headers().filter(move |header| is_named(header.name)).map(|header| line(header.value))
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use log_format::event::{CallHabits, Toll, TollLoad, UsualToll};
 use log_format::time::Timestamp;
 
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// What a system may not reach with costly destinations that are new to it, in the order of
@@ -21,9 +22,9 @@ const APART: Duration = Duration::from_secs(16 * 3_600);
 /// Habits are renewed so often, and each time the peak may fall by a quarter.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
-/// Countries whose ordinary numbers cost so little that no carrier shares revenue with a thief.
-/// The list is model-labelled.
-const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
+/// So many calls of one caller to such destinations within a minute are a burst too. A stop takes
+/// a second or two, in which a program would get far beyond the limit of an hour.
+const CALLS_A_MINUTE: u32 = 5;
 
 type Load = [u32; 5];
 
@@ -31,6 +32,8 @@ type Load = [u32; 5];
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Charge {
     pub(super) toll: Toll,
+    /// Tells those who begin calls apart.
+    pub(super) caller: u32,
     pub(super) began: Timestamp,
     pub(super) answered: Option<Timestamp>,
     pub(super) ended: Option<Timestamp>,
@@ -63,24 +66,44 @@ pub(super) struct Habits {
 impl Habits {
     /// Whether a destination is costly, and not a usual one.
     pub(super) fn is_new(&self, toll: Toll) -> bool {
-        let is_cheap = !toll.is_premium && toll.country.is_some_and(|own| CHEAP.contains(&own.to_string()));
-        !is_cheap && self.known.usual.binary_search_by_key(&toll, |own| own.toll).is_err()
+        !numbering::is_cheap(toll)
+            && self.known.usual.binary_search_by_key(&toll, |usual| usual.toll).is_err()
+    }
+
+    /// The usual destinations, and those that were first called before this time.
+    pub(super) fn called_before(&self, time: Timestamp) -> impl Iterator<Item = Toll> {
+        let lately = self.called.iter().filter(move |(_, (first, _))| *first < time).map(|(toll, _)| *toll);
+        let all = self.known.usual.iter().map(|usual| usual.toll).chain(lately);
+        all.filter(|toll| !numbering::is_cheap(*toll))
+    }
+
+    /// The shortest span in which these calls to new destinations are too many.
+    pub(super) fn excess_of_new(&self, calls: &[Charge], now: Timestamp) -> Option<Duration> {
+        const SPANS: [Duration; 5] = [HOUR, HOUR, MINUTE, DAY, DAY];
+        let mut of_callers = BTreeMap::<u32, u32>::new();
+        for call in calls.iter().filter(|call| now.since(call.began) < MINUTE) {
+            *of_callers.entry(call.caller).or_default() += 1;
+        }
+        let is_rapid =
+            of_callers.values().any(|count| CALLS_A_MINUTE + self.known.peak.at_once / 4 <= *count);
+        let limits = LIMITS.into_iter().zip(of_log(self.known.peak)).map(|(base, peak)| base + peak / 4);
+        let loads = load(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
+        let exceeded = loads.filter(|((load, limit), _)| limit <= load).map(|(_, span)| span);
+        exceeded.chain(is_rapid.then_some(MINUTE)).min()
     }
 
     /// Weighs the calls of the last day, and notes them if they are not too many.
     pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
-        let (peak, all) = (of_log(self.known.peak), load(calls.iter(), now));
+        let all = load(calls.iter(), now);
         let is_learning = self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
-        let exceeds = |load: Load, limit: &dyn Fn(u32, u32) -> u32| {
-            load.into_iter().zip(LIMITS).zip(peak).any(|((own, base), peak)| limit(base, peak) <= own)
-        };
-        let of_all = |base: u32, peak: u32| {
+        let limit_of_all = |(base, peak): (u32, u32)| {
             FACTOR.saturating_mul(base.saturating_add(if is_learning { UNKNOWN_PEAK * base } else { peak }))
         };
-        let new = load(calls.iter().filter(|call| self.is_new(call.toll)), now);
-        let excess = exceeds(new, &|base, peak| base + peak / 4)
-            .then_some(Excess::ToNewDestinations)
-            .or_else(|| exceeds(all, &of_all).then_some(Excess::InAll));
+        let limits = LIMITS.into_iter().zip(of_log(self.known.peak)).map(limit_of_all);
+        let is_too_much = all.into_iter().zip(limits).any(|(load, limit)| limit <= load);
+        let new = Vec::from_iter(calls.iter().copied().filter(|call| self.is_new(call.toll)));
+        let excess = self.excess_of_new(&new, now).map(|_| Excess::ToNewDestinations);
+        let excess = excess.or(is_too_much.then_some(Excess::InAll));
         if excess.is_none() {
             self.peak.iter_mut().zip(all).for_each(|(peak, own)| *peak = own.max(*peak));
             for call in calls.iter().filter(|call| call.answered.is_some()) {
@@ -92,8 +115,11 @@ impl Habits {
     }
 
     /// Forgets what a thief may have taught it.
-    pub(super) fn distrust(&mut self) {
-        (self.called, self.peak) = Default::default();
+    pub(super) fn distrust(&mut self, now: Timestamp) {
+        self.called.retain(|_, (first, _)| DAY <= now.since(*first));
+        // One earlier call and the thief's would make a destination usual.
+        self.called.values_mut().for_each(|(first, last)| *last = *first);
+        self.peak = Load::default();
     }
 
     /// Once a day, makes habits of what was noted. They change only if that is news, since each
@@ -139,7 +165,7 @@ impl Habits {
             usual.truncate(CallHabits::MAX_USUAL);
             usual.sort_by_key(|own| own.toll);
             let peak = TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day };
-            self.known = CallHabits { at: now, usual, peak, ..self.known };
+            self.known = CallHabits { home: None, at: now, usual, peak, ..self.known };
         }
         self.called.retain(|_, (_, last)| now.since(*last) < RENEWAL);
     }

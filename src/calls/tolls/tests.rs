@@ -1,56 +1,108 @@
-//! A thief at one system, and a month of fifty offices.
+//! A thief at one system, and offices that only look like one.
 
 use log_format::event::Toll;
-use sensors::signalling::{Hop, Signal, Transport};
+use sensors::signalling::{Signal, Transport};
 
 use super::*;
 
+const CARRIER: [u8; 4] = [10, 0, 0, 2];
 const START: Timestamp = Timestamp::from_seconds(1_800_000_000);
 
-fn at(seconds: u64) -> Timestamp {
+pub(super) fn at(seconds: u64) -> Timestamp {
     START.after(Duration::from_secs(seconds))
 }
 
+/// A telephone system, with a log that takes whatever its host reports.
 #[derive(Default)]
-struct System {
-    ledger: Ledger,
-    tolls: Tolls,
-    terms: TollTerms,
-    now: u64,
+pub(super) struct System {
+    pub(super) ledger: Ledger,
+    pub(super) tolls: Tolls,
+    pub(super) terms: TollTerms,
+    pub(super) now: u64,
+    pub(super) own_number: &'static str,
+    /// The entries that its reports have added to the log.
+    pub(super) events: usize,
 }
 
 impl System {
-    fn new() -> Self {
-        Self { terms: TollTerms { is_judged: true, ..TollTerms::default() }, ..Self::default() }
+    pub(super) fn new() -> Self {
+        let terms = TollTerms { is_judged: true, may_stop: true, ..TollTerms::default() };
+        Self { terms, own_number: "+49305550100", ..Self::default() }
+    }
+
+    /// One that has made a domestic call.
+    fn confirmed() -> Self {
+        let mut system = Self::new();
+        system.short_call("0405550101");
+        system
     }
 
     /// A message between the system and its carrier. The system sends the requests.
-    fn pass(&mut self, start: &str, method: &str, number: &str) {
+    pub(super) fn pass(&mut self, start: &str, method: &str, number: &str) {
+        self.pass_as(start, method, number, !start.starts_with("SIP/"));
+    }
+
+    fn pass_as(&mut self, start: &str, method: &str, number: &str, is_sent: bool) {
+        let own_number = self.own_number;
         let text = format!(
-            "{start}\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bK1\r\nFrom: <sip:+49305550100@a>;tag=1\r\nTo: <sip:{number}@b>\r\n\
+            "{start}\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bK1\r\nFrom: <sip:{own_number}@a>;tag=1\r\nTo: <sip:{number}@b>\r\n\
              Call-ID: {number}\r\nCSeq: 1 {method}\r\nContact: <sip:{number}@b>\r\n\r\n"
         );
-        let (system, peer) = (([10, 0, 0, 1], 5060).into(), ([10, 0, 0, 2], 5060).into());
-        let hop = Hop {
-            at: at(self.now),
-            system,
-            peer,
-            is_sent: !start.starts_with("SIP/"),
-            transport: Transport::Udp,
-        };
+        let system = ([10, 0, 0, 1], 5060).into();
+        let peer = (CARRIER, 5060).into();
+        let hop = Hop { at: at(self.now), system, peer, is_sent, transport: Transport::Udp };
         self.ledger.take(Signal::read(text.as_bytes(), hop).unwrap());
     }
 
-    fn call(&mut self, number: &str) -> TollNews {
+    pub(super) fn begin(&mut self, number: &str) {
         self.pass(&format!("INVITE sip:{number}@b SIP/2.0"), "INVITE", number);
         self.pass("SIP/2.0 200 OK", "INVITE", number);
+    }
+
+    pub(super) fn hang_up(&mut self, number: &str) {
+        self.pass("BYE sip:b SIP/2.0", "BYE", number);
+        self.pass("SIP/2.0 200 OK", "BYE", number);
+    }
+
+    fn call(&mut self, number: &str) -> TollNews {
+        self.begin(number);
         self.wait(1)
     }
 
-    fn wait(&mut self, seconds: u64) -> TollNews {
-        self.now += seconds;
-        self.tolls.step(&mut self.ledger, &self.terms, at(self.now))
+    fn short_call(&mut self, number: &str) -> TollNews {
+        self.begin(number);
+        self.hang_up(number);
+        self.wait(1)
     }
+
+    pub(super) fn wait(&mut self, seconds: u64) -> TollNews {
+        self.now += seconds;
+        let news = self.tolls.step(&mut self.ledger, &self.terms, at(self.now));
+        self.events += usize::from(news.habits.is_some()) + usize::from(news.dialling.is_some());
+        news.habits.iter().for_each(|habits| self.terms.habits.clone_from(habits));
+        news.dialling.iter().for_each(|dialling| self.terms.dialling.clone_from(dialling));
+        self.terms.stop = news.stop.clone().or(self.terms.stop.take());
+        news
+    }
+
+    pub(super) fn is_closed(&self, number: &str) -> bool {
+        matches!(self.tolls.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.terms.closed().has(costly.toll))
+    }
+
+    /// Makes the calls that are not closed, and counts them.
+    fn steal(&mut self, numbers: impl Iterator<Item = String>) -> usize {
+        numbers
+            .filter(|number| !self.is_closed(number) && self.short_call(number).orders.for_hook.is_empty())
+            .count()
+    }
+
+    fn burst(&self) -> String {
+        self.terms.stop.as_ref().map(|stop| Toll::in_words(&stop.burst)).unwrap_or_default()
+    }
+}
+
+fn numbered(start: &str, count: usize) -> impl Iterator<Item = String> {
+    (20..20 + count).map(move |number| format!("{start}{number}"))
 }
 
 fn line(news: &TollNews) -> String {
@@ -60,6 +112,7 @@ fn line(news: &TollNews) -> String {
 #[test]
 fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms() {
     let mut system = System::new();
+    system.terms.may_stop = false;
     for number in [
         "112",
         "+49305550212",
@@ -73,7 +126,7 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     }
     let news = system.call("0025290123404");
     assert_eq!(line(&news), "5 calls with 1 minute to +252 SO, +53 CU; some are in progress");
-    assert_eq!(news.habits.and_then(|own| own.home), Country::read("DE"));
+    assert_eq!(system.terms.dialling.home, Country::read("DE"));
     system.terms.is_restricted = true;
     let orders = system.wait(1).orders;
     assert_eq!((orders.for_carriers.len(), orders.for_hook.len(), orders.spared.len()), (5, 0, 2));
@@ -105,63 +158,109 @@ fn two_long_calls_are_fraud_and_one_is_not() {
     }
 }
 
-/// A number below `most`, from a linear congruential generator.
-fn draw(state: &mut u64, most: u64) -> u64 {
-    *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-    (*state >> 33) % most
-}
+const PARTNER: &str = "00905325550101";
 
-/// The foreign calls of one month, drawn in office hours. One in fifty is a long conference.
-fn month(state: &mut u64, calls_a_day: u64, countries: &str) -> Vec<Charge> {
-    let (countries, mut all) = (Vec::from_iter(countries.split(' ').map(Country::read)), Vec::new());
-    for day in (0..30).filter(|day| day % 7 < 5) {
-        for _ in 0..calls_a_day / 2 + draw(state, calls_a_day + 1) {
-            let most = countries.len() as u64;
-            let place = draw(state, most).min(draw(state, most));
-            let toll = Toll { code: 0, country: countries[place as usize], is_premium: false };
-            let began = day * 86_400 + draw(state, 9 * 3_600);
-            let seconds =
-                if draw(state, 50) == 0 { 1_800 + draw(state, 2_400) } else { 20 + draw(state, 400) };
-            all.push(Charge {
-                toll,
-                began: at(began),
-                answered: Some(at(began)),
-                ended: Some(at(began + seconds)),
-            });
-        }
-    }
-    all.sort_by_key(|call| call.began);
-    all
+#[test]
+fn a_burst_closes_its_own_and_new_destinations_and_spares_a_partner_of_a_moment_ago() {
+    let mut system = System::confirmed();
+    numbered("009053255501", 3).for_each(|number| _ = system.short_call(&number));
+    assert_eq!(system.steal(numbered("002526123456", 60)), 2);
+    assert_eq!(system.burst(), "+252 SO");
+    let closed = ["005352345678", PARTNER, "0033142685300", "0405550101", "112"]
+        .map(|number| system.is_closed(number));
+    assert_eq!(closed, [true, false, false, false, false]);
+    assert!(system.call(PARTNER).orders.for_carriers.is_empty());
+
+    system.terms.dismissed_at = at(system.now);
+    system.wait(1);
+    assert!(system.wait(1).orders.is_lifted, "the hook lets the other new destinations pass again");
+    assert_eq!(["005352345678", "00252612345678"].map(|number| system.is_closed(number)), [false, true]);
 }
 
 #[test]
-fn a_month_of_fifty_offices_raises_no_alert_and_few_events() {
-    let exporter = (60, "FR CN TR US NG IN EG AE VN UA ZA KE MA SA ID TH AR CO KZ PK GH LV BG RS");
-    let call_centre = (400, "AT CH NL FR TR");
-    let offices =
-        (0..48).map(|office| (office % 8, ["AT CH FR US", "TR PL RS", "GB IN UA SO"][office as usize % 3]));
-    for (seed, (calls_a_day, countries)) in (0..).zip(offices.chain([exporter, call_centre])) {
-        let (calls, mut habits, mut events) =
-            (month(&mut { seed }, calls_a_day, countries), Habits::default(), BTreeSet::new());
-        // Every fifth minute in which a call has begun or ended.
-        let times = calls.iter().flat_map(|call| [Some(call.began), call.ended]).flatten();
-        for now in BTreeSet::from_iter(times.map(|own| own.since(START).as_secs().next_multiple_of(300)))
-            .into_iter()
-            .map(at)
-        {
-            let day = &calls[calls.partition_point(|call| call.began < now.before(DAY))
-                ..calls.partition_point(|call| call.began <= now)];
-            let seen = Vec::from_iter(
-                day.iter().map(|call| Charge { ended: call.ended.filter(|end| *end <= now), ..*call }),
-            );
-            assert_eq!(habits.weigh(&seen, now), None, "office {seed} at {now}");
-            habits.learn(now);
-            events.insert(habits.known.at);
+fn a_thief_gains_little_by_changing_countries_or_forms() {
+    let countries = ["00252612345", "005352345", "0037120123", "00224621234", "00235631234", "0021620123"];
+    for repeats in 1..=4 {
+        let mut system = System::confirmed();
+        let numbers =
+            (0..60).map(|call| format!("{}{}", countries[call / repeats % countries.len()], 620 + call));
+        let stolen = system.steal(numbers);
+        assert!(stolen <= 12, "{stolen} calls with {repeats} to each country");
+    }
+    let mut system = System::confirmed();
+    system.steal(numbered("*67002526123456", 60));
+    assert_eq!(system.terms.stop.unwrap().leads, ["*67"]);
+}
+
+#[test]
+fn without_a_domestic_call_a_burst_is_told_and_closes_nothing() {
+    let mut system = System::new();
+    let news = Vec::from_iter(numbered("002526123456", 12).map(|number| system.short_call(&number)));
+    assert!(news.iter().any(|news| line(news).contains("+252 SO")));
+    assert_eq!(system.terms.stop, None);
+    assert!(news.last().unwrap().is_fraud, "no prefix would make these numbers domestic, so `enforce` acts");
+}
+
+#[test]
+fn a_prefix_is_learned_from_answered_calls_and_raises_nothing() {
+    for (mut system, prefix) in
+        [(System::new(), "002345"), (System::confirmed(), "002345"), (System::new(), "77*")]
+    {
+        for number in numbered(&format!("{prefix}49405550"), 30) {
+            let news = system.short_call(&number);
+            assert!(news.note.is_none() && !news.is_fraud && !system.terms.dialling.is_burst);
         }
-        assert!(events.len() < 16, "office {seed} has {} events", events.len());
-        let (toll, night) =
-            (Toll { code: 53, country: Country::read("CU"), is_premium: false }, at(31 * 86_400));
-        let thief = Charge { toll, began: night, answered: Some(night), ended: None };
-        assert_eq!(habits.weigh(&[thief; 10], night), Some(Excess::ToNewDestinations), "office {seed}");
+        let Dialling { prefixes, is_e164, unreadable, .. } = system.terms.dialling.clone();
+        assert_eq!((prefixes.last().unwrap().as_str(), is_e164, unreadable), (prefix, true, 0));
+        assert_eq!(system.steal(numbered(&format!("{prefix}2526123456"), 60)), 5);
+        assert!(system.call(&format!("{prefix}112")).orders.for_carriers.is_empty());
+    }
+}
+
+#[test]
+fn a_whole_foreign_number_that_ends_like_an_emergency_one_is_ended_only_at_a_confirmed_carrier() {
+    for (mut system, ended) in [(System::new(), 0), (System::confirmed(), 1)] {
+        system.terms.is_restricted = true;
+        assert_eq!(system.call("00252612345112").orders.for_carriers.len(), ended);
+        assert!(system.call("0023456789112").orders.for_carriers.len() <= ended);
+        assert!(system.call("002345112").orders.for_carriers.len() <= ended);
+    }
+}
+
+#[test]
+fn unreadable_numbers_are_a_burst_until_a_home_reads_them() {
+    let mut system = System { own_number: "2125550100", ..System::new() };
+    for number in numbered("+9053255501", 5).chain(numbered("053255501", 5)) {
+        assert!(!system.terms.dialling.is_burst);
+        assert!(system.short_call(&number).note.is_none());
+    }
+    let dialling = &system.terms.dialling;
+    assert_eq!((dialling.home, dialling.unreadable, dialling.is_burst), (None, 10, true));
+    system.terms.cluster_home = Country::read("TR");
+    system.wait(1);
+    assert_eq!((system.terms.dialling.unreadable, system.terms.dialling.is_burst), (0, false));
+}
+
+#[test]
+fn redirects_and_transfers_count_once_each() {
+    for is_transfer in [false, true] {
+        let mut system = System::confirmed();
+        let mut lines = Vec::new();
+        for number in numbered("+2526123456", 5) {
+            for _retransmission in 0..2 {
+                if is_transfer {
+                    system.pass(
+                        &format!("REFER sip:b SIP/2.0\r\nRefer-To: <tel:{number}>"),
+                        "REFER",
+                        &number,
+                    );
+                } else {
+                    system.pass_as("SIP/2.0 302 Moved Temporarily", "INVITE", &number, true);
+                }
+                lines.push(line(&system.wait(1)));
+            }
+        }
+        let first = lines.iter().find(|line| !line.is_empty()).unwrap();
+        assert!(first.starts_with("5 calls with 0 minutes to +252 SO; the carrier makes them"), "{first}");
     }
 }

@@ -5,8 +5,8 @@ mod trace;
 use std::io::Write;
 
 use api_types::compute::{
-    CallGap, CallList, CallQuality, CallRecord, CallSettings, PatchCallSettings, PeerSide, PutTollSettings,
-    QualitySeries, TollSettings,
+    CallGap, CallList, CallQuality, CallRecord, CallSettings, Home, HomeSource, PatchCallSettings, PeerSide,
+    PutHome, PutTollSettings, QualitySeries, TollSettings, Vps, VpsTolls,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
@@ -91,21 +91,26 @@ enum Command {
     },
     /// Show or change how long calls are kept; fewer days erase older ones
     Keep(Keep),
-    /// Show or set the response to toll fraud at a customer
+    /// Show or set the home country, and the response to toll fraud at a customer
     Fraud(Fraud),
+    /// Lift what toll fraud has stopped at a server, and take those destinations for usual
+    Allow(NameArguments),
 }
 
 #[derive(Args)]
 struct Fraud {
-    /// The customer's name
+    /// The customer's name [default: the whole cluster]
     #[arg(value_parser = named)]
-    customer: String,
-    /// observe only alerts; enforce also stops the server's international and premium-rate calls;
-    /// cluster follows the rule account-fraud
-    #[arg(long, value_parser = ["off", "observe", "enforce", "cluster"], hide_possible_values = true)]
+    customer: Option<String>,
+    /// The country in which calls are domestic, such as DE; '' for none
+    #[arg(long, value_name = "COUNTRY")]
+    home_country: Option<String>,
+    /// observe only alerts; stop-new also stops calls to new costly destinations; enforce stops all
+    /// international and premium-rate calls; cluster follows the rule account-fraud
+    #[arg(long, requires = "customer", value_parser = ["off", "observe", "stop-new", "enforce", "cluster"], hide_possible_values = true)]
     mode: Option<String>,
     /// Countries that the customer's servers may always call, such as FR,AT; '' for none
-    #[arg(long, value_name = "COUNTRIES")]
+    #[arg(long, requires = "customer", value_name = "COUNTRIES")]
     always_call: Option<String>,
     /// Output format
     #[arg(long, default_value = "text")]
@@ -193,6 +198,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         Command::Trace { system, options, host } => trace((host, ("system", Some(system))), options),
         Command::Keep(arguments) => keep(arguments),
         Command::Fraud(arguments) => fraud(arguments),
+        Command::Allow(server) => allow(server),
     }
 }
 
@@ -310,33 +316,101 @@ fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Kee
     Ok(())
 }
 
-fn fraud(Fraud { customer, mode, always_call, format, host }: &Fraud) -> Result<(), Failure> {
-    let path = resource_path("partitions", customer) + "/tolls";
-    let chosen: Received<TollSettings> = if mode.is_some() || always_call.is_some() {
-        crate::ask::edit(host, &path, ("PUT", &path), |before: TollSettings| {
-            Ok(PutTollSettings {
-                mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
-                always_call: always_call.as_deref().map_or(before.always_call, countries),
-            })
-        })?
-    } else {
-        get(host, &path)?
+/// What `calls fraud` prints as JSON.
+#[derive(serde::Serialize)]
+struct FraudSettings {
+    #[serde(flatten)]
+    of_customer: Option<Received<TollSettings>>,
+    home_country: Option<String>,
+}
+
+fn fraud(arguments: &Fraud) -> Result<(), Failure> {
+    let Fraud { customer, home_country, format, host, .. } = arguments;
+    let owner = customer.as_ref().map(|name| resource_path("partitions", name));
+    let of_customer = owner.as_ref().map(|owner| customer_tolls(owner, arguments)).transpose()?;
+    let path = format!("{}/home", owner.as_deref().unwrap_or("/calls"));
+    let home: Home = match home_country {
+        Some(country) => send(host, "PUT", &path, &PutHome { country: country.clone() })?,
+        None => get(host, &path)?,
     };
     if *format == Format::Json {
-        output::document(&chosen);
-    } else {
+        output::document(&FraudSettings { of_customer, home_country: home.country });
+        return Ok(());
+    }
+    if let Some(chosen) = of_customer {
+        let mode = chosen.mode.as_ref().map_or("that of the cluster", |mode| mode.as_str());
         let countries = Some(chosen.always_call.join(", ")).filter(|all| !all.is_empty());
-        println!(
-            "mode         {}",
-            plain(chosen.mode.as_ref().map_or("that of the cluster", |mode| mode.as_str()))
-        );
+        println!("mode         {}", plain(mode));
         println!("always call  {}", plain(&or_dash(countries)));
     }
+    println!("home         {}", plain(&or_dash(home.country)));
     Ok(())
 }
 
+fn customer_tolls(
+    owner: &str,
+    Fraud { mode, always_call, host, .. }: &Fraud,
+) -> Result<Received<TollSettings>, Failure> {
+    let path = format!("{owner}/tolls");
+    if mode.is_none() && always_call.is_none() {
+        return get(host, &path);
+    }
+    crate::ask::edit(host, &path, ("PUT", &path), |before: TollSettings| {
+        Ok(PutTollSettings {
+            mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
+            always_call: always_call.as_deref().map_or(before.always_call, members),
+        })
+    })
+}
+
+fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+    let path = resource_path("vps", name);
+    let stopped = get::<Vps>(host, &format!("{path}?usage=false"))?.tolls.stopped;
+    crate::ask::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
+    super::shown::wait_until_changes_applied(host, name)?;
+    let usual = if stopped.is_empty() {
+        String::new()
+    } else {
+        format!(", and {} is usual for it", stopped.join(", "))
+    };
+    println!("{} may make all calls again{}", plain(name), plain(&usual));
+    Ok(())
+}
+
+/// The rows of `server show` about toll fraud.
+pub(super) fn toll_rows(vps: &Vps) -> Vec<(&'static str, String)> {
+    let tolls = &vps.tolls;
+    let mut rows = Vec::new();
+    let home = vps.home_country.as_ref().map(|country| match &tolls.home_source {
+        Some(HomeSource::Learned) => format!("{country} (learned)"),
+        Some(source @ (HomeSource::Customer | HomeSource::Cluster)) => {
+            format!("{country} (that of the {source})")
+        }
+        _ => country.clone(),
+    });
+    let countries = Vec::from_iter(home.iter().chain(&vps.always_call).cloned());
+    rows.extend((!countries.is_empty()).then(|| ("at home in", countries.join(", "))));
+    let learned = tolls.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
+    let prefixes = Vec::from_iter(tolls.trunk_prefixes.iter().cloned().chain(learned));
+    rows.extend((!prefixes.is_empty()).then(|| ("trunk prefix", prefixes.join(", "))));
+    // A host of 0.3.0 says nothing of all this.
+    if *tolls != VpsTolls::default() && !vps.nics.is_empty() {
+        let gap = tolls.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
+        rows.push(("toll fraud", gap.unwrap_or_else(|| "would be stopped".to_owned())));
+    }
+    if !tolls.stopped.is_empty() {
+        let others = if tolls.stops_new { " and other new costly destinations" } else { "" };
+        rows.push(("stopped", format!("calls to {}{others}", tolls.stopped.join(", "))));
+    }
+    let unreadable = counted(tolls.unreadable_calls.into(), "number", "numbers");
+    rows.extend(
+        (0 < tolls.unreadable_calls).then(|| ("unreadable", format!("at least {unreadable} in a day"))),
+    );
+    rows.into_iter().map(|(name, text)| (name, plain(&text))).collect()
+}
+
 /// The members of a list such as `FR,AT`.
-pub(super) fn countries(typed: &str) -> Vec<String> {
+pub(super) fn members(typed: &str) -> Vec<String> {
     typed.split([',', ' ']).filter(|one| !one.is_empty()).map(str::to_owned).collect()
 }
 

@@ -110,6 +110,12 @@ fn print_answer(answer: &Readiness) {
         );
         println!("  {}\n    let them grant 120 s at most", named(&answer.long_registrations));
     }
+    if !answer.open_to_fraud.is_empty() {
+        println!("\ntoll fraud would not be stopped at these servers:");
+    }
+    for open in &answer.open_to_fraud {
+        println!("  {}: {}", named(&open.servers), plain(&open.detail));
+    }
     if answer.ok {
         println!("\nno gaps");
         return;

@@ -160,8 +160,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
         )
     }));
     rows.extend((vps.trunks != Trunks::On).then(|| ("trunks", plain(vps.trunks.as_str()))));
-    let countries = Vec::from_iter(vps.home_country.iter().chain(&vps.always_call).map(|own| plain(own)));
-    rows.extend((!countries.is_empty()).then(|| ("at home in", countries.join(", "))));
+    rows.extend(super::calls::toll_rows(vps));
     rows.extend((check != "auto").then_some(("check", check)));
     if let Some(endings) = &vps.endings {
         let (count, at) = (counted(endings.count.into(), "time", "times"), format_time(&endings.at));

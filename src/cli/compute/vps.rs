@@ -337,7 +337,8 @@ pub struct Set {
 const CPU_MODELS: [&str; 4] = ["host", "x86-64-v2", "x86-64-v3", "qemu64"];
 
 /// The ids of the options in [`Changes`].
-const CHANGES: [&str; 15] = [
+const CHANGES: [&str; 16] = [
+    "trunk_prefix",
     "home_country",
     "always_call",
     "cpu_model",
@@ -362,12 +363,17 @@ struct Changes {
     /// emergency calls too; a clone beside its original starts with off
     #[arg(long, value_name = "on|home|off", value_parser = ["on", "home", "off"], hide_possible_values = true)]
     trunks: Option<String>,
-    /// The country in which its calls are domestic, such as DE; '' to learn it
+    /// The country in which its calls are domestic, such as DE; '' for the customer's, a learned
+    /// one, or the cluster's
     #[arg(long, value_name = "COUNTRY")]
     home_country: Option<String>,
     /// Other countries that count as domestic, such as FR,AT; '' for none
     #[arg(long, value_name = "COUNTRIES")]
     always_call: Option<String>,
+    /// What it puts before the numbers that it sends to its carriers, such as 002345; '' for none.
+    /// Answered calls teach it too
+    #[arg(long, value_name = "PREFIXES")]
+    trunk_prefix: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
     #[arg(long = "customer", alias = "partition", value_name = "NAME")]
     partition: Option<String>,
@@ -675,7 +681,8 @@ fn settings_form(set: &Set, present: Vps) -> Result<PatchVps, Failure> {
         priority: changes.priority,
         trunks: word(&changes.trunks),
         home_country: changes.home_country.clone(),
-        always_call: changes.always_call.as_deref().map(super::calls::countries),
+        always_call: changes.always_call.as_deref().map(super::calls::members),
+        trunk_prefixes: changes.trunk_prefix.as_deref().map(super::calls::members),
         firmware: word(&changes.firmware),
         cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),
@@ -696,6 +703,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
         changes.cpus.is_some(),
         changes.time_zone.is_some(),
         changes.trunks.is_some() || changes.home_country.is_some() || changes.always_call.is_some(),
+        changes.trunk_prefix.is_some(),
     ]
     .contains(&true);
     let mut later = String::new();

@@ -83,6 +83,9 @@ pub(super) struct Given {
     /// E-mail address of the first administrator, or none
     #[arg(long, value_name = "EMAIL", help_heading = FIRST)]
     pub admin: Option<String>,
+    /// Country in which calls are domestic, such as DE, or none [default: that of the time zone]
+    #[arg(long, value_name = "COUNTRY", help_heading = FIRST)]
+    pub home_country: Option<String>,
     /// Mail server for alerts, or none. Port 465 is for TLS; any other, by default 587, for
     /// STARTTLS
     #[arg(long, value_name = "NAME:PORT", help_heading = FIRST)]
@@ -112,7 +115,8 @@ impl Given {
     /// Whether it asks for more than the host's files.
     pub(super) fn needs_service(&self) -> bool {
         let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;
-        let parts = [bridge_on, erase_disks, server_addresses, admin, mail_server, backup];
+        let parts =
+            [bridge_on, erase_disks, server_addresses, admin, mail_server, backup, &self.home_country];
         parts.into_iter().any(|part| wanted(part).is_some()) || invite.is_some_and(|hosts| 0 < hosts)
     }
 }

@@ -46,6 +46,10 @@ pub(super) fn check(given: &Given, bridge: Option<&Bridge>) -> Result<(), Failur
     for (name, value) in [("--admin", &given.admin), ("--mail-from", &given.mail_from)] {
         wanted(value).map(answers::email).transpose().map_err(|reason| wrong(name, &reason))?;
     }
+    wanted(&given.home_country)
+        .map(super::home::country)
+        .transpose()
+        .map_err(|reason| wrong("--home-country", &reason))?;
     let server = wanted(&given.mail_server).map(answers::mail_server).transpose();
     server.map(drop).map_err(|reason| wrong("--mail-server", &reason))
 }
@@ -301,7 +305,7 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
 }
 
 /// Says why an option has no effect.
-fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
+pub(super) fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
     if option.is_some() {
         println!("the cluster keeps {}; `palisade {command}` changes that", plain(what));
     }

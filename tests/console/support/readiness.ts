@@ -24,6 +24,7 @@ export async function withReadiness(page: Page, change: object): Promise<void> {
     },
     gaps: [],
     left_to_majority: [],
+    open_to_fraud: [],
     long_registrations: [],
     defaults: { chosen: true, copy_every: '5m', failover: 'automatic', backup: null, prove_every: '30d' },
   };

@@ -56,6 +56,7 @@ impl ComputeView<'_> {
         Readiness {
             left_to_majority: left.collect(),
             long_registrations,
+            open_to_fraud: self.open_to_fraud(|vps| sees(rights, vps)),
             ..self.shown_readiness(found, cluster, rights)
         }
     }
@@ -110,6 +111,7 @@ impl ComputeView<'_> {
             gaps: gaps.iter().map(gap).collect(),
             left_to_majority: Vec::new(),
             long_registrations: Vec::new(),
+            open_to_fraud: Vec::new(),
             defaults: self.defaults(),
         }
     }

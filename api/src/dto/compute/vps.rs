@@ -45,6 +45,7 @@ impl ComputeView<'_> {
             },
             home_country: self.compute.home_country(vps).map(|country| country.to_string()),
             always_call: vps.profile.always_call().iter().map(ToString::to_string).collect(),
+            tolls: self.tolls(vps),
             unreachable: self.unreachable(vps),
             forwards: self.forwards(vps),
             ports: super::ports::port_rules(vps.profile.ports()),

@@ -25,6 +25,7 @@ use self::head::Head;
 use self::passes::Choices;
 use super::entering::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
+use super::options::parse_check;
 use super::vps::parse_nic_request;
 use super::{find_host, find_point, start_task};
 use crate::app::App;
@@ -113,6 +114,7 @@ struct ImportQuery {
     disk_bytes: Option<u64>,
     memory_bytes: Option<u64>,
     mac: Option<String>,
+    check: Option<String>,
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
@@ -199,6 +201,9 @@ fn newcomer(
         (None, None) => return Err(ApiError::invalid_field("name", advice)),
     };
     query.disk_bytes.into_iter().for_each(|bytes| spec.set(VpsOption::Disk(bytes)));
+    if let Some(typed) = &query.check {
+        spec.set(VpsOption::Check(parse_check(typed)?));
+    }
     spec.memory_bytes = query.memory_bytes.unwrap_or(spec.memory_bytes);
     Ok(Newcomer {
         spec,

@@ -42,6 +42,14 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::VpsRead),
     Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_tolls(call)))
         .may(Privilege::SettingsEdit),
+    Route::get("/calls/home", |call| Box::pin(settings::show_home(call))).may(Privilege::HostRead),
+    Route::put("/calls/home", |call| Box::pin(settings::set_home(call))).may(Privilege::SettingsEdit),
+    Route::get("/partitions/{partition}/home", |call| Box::pin(settings::show_home(call)))
+        .may(Privilege::VpsRead),
+    Route::put("/partitions/{partition}/home", |call| Box::pin(settings::set_home(call)))
+        .may(Privilege::SettingsEdit),
+    Route::post("/vps/{vps}/allow-calls", |call| Box::pin(settings::allow_calls(call)))
+        .may(Privilege::VpsEdit),
 ];
 
 /// The calls of a page: unless the request says, and at most.

@@ -3,7 +3,7 @@
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, CpuModel,
-    Cpus, HomeCountry, OtherServers, OwnFailover, ServiceCheck, Swap, Trunks, VpsOption,
+    Cpus, HomeCountry, OtherServers, OwnFailover, ServiceCheck, Swap, TrunkPrefixes, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
@@ -107,23 +107,24 @@ pub(super) fn parse_trunks(form: &dto::PatchVps) -> Result<Vec<VpsOption>, ApiEr
     let choice =
         |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |own| own);
     let trunks = form.trunks.as_ref().map(choice).transpose()?;
-    let home = |typed: &str| {
-        Some(typed)
-            .filter(|typed| !typed.is_empty())
-            .map(|typed| parse_country("home_country", typed))
-            .transpose()
-    };
+    let home = form.home_country.as_deref().map(|typed| parse_home("home_country", typed)).transpose()?;
     let options = [
         trunks.map(|own| VpsOption::Trunks(if own == "off" { Trunks::Off } else { Trunks::On })),
         (trunks == Some("home")).then_some(VpsOption::HomeOnly(true)),
-        form.home_country.as_deref().map(home).transpose()?.map(HomeCountry).map(VpsOption::HomeCountry),
+        home.map(HomeCountry).map(VpsOption::HomeCountry),
         form.always_call.as_deref().map(parse_always_called).transpose()?.map(VpsOption::AlwaysCall),
+        form.trunk_prefixes.clone().map(TrunkPrefixes).map(VpsOption::TrunkPrefixes),
     ];
     Ok(options.into_iter().flatten().collect())
 }
 
 pub(super) fn parse_always_called(typed: &[String]) -> Result<AlwaysCalled, ApiError> {
     typed.iter().map(|one| parse_country("always_call", one)).collect::<Result<_, _>>().map(AlwaysCalled)
+}
+
+/// An empty text is no home.
+pub(super) fn parse_home(field: &str, typed: &str) -> Result<Option<Country>, ApiError> {
+    (!typed.is_empty()).then(|| parse_country(field, typed)).transpose()
 }
 
 /// A mistyped home would stop the calls at the real one.
@@ -156,7 +157,7 @@ fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
     })
 }
 
-fn parse_check(typed: &str) -> Result<ServiceCheck, ApiError> {
+pub(super) fn parse_check(typed: &str) -> Result<ServiceCheck, ApiError> {
     typed.parse().map_err(|advice| {
         ApiError::invalid_field("check", format!("{} is no check; {advice}", quoted(typed)))
     })

@@ -48,6 +48,8 @@ pub(super) fn events() -> Vec<(String, Event)> {
         surveys_of([Virtualization::ActiveUpTo(CpuModel::V2)]),
         super::returns::inbound_ports(),
         super::returns::phones_way(),
+        super::returns::toll_stops(),
+        super::returns::unchanged_update(),
     ]
     .concat();
     let case = |place: usize, event: &Event| match events

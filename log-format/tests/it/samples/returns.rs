@@ -95,6 +95,12 @@ pub(super) fn phones_way() -> Vec<Event> {
     ]
 }
 
+pub(super) fn unchanged_update() -> Vec<Event> {
+    let run = CommandRun { exit_code: Some(75), output: None, before: Serving::default(), silent_at: None };
+    let output = Output::Unchanged(Box::new(run));
+    vec![JobStepDone { job: JobId::new([0xe2; 16]), step: Step::RunCommand, output }.into()]
+}
+
 fn carried_record() -> Event {
     RecordCarried { part: 0, host_name: "host1".to_owned(), is_of_present_customers: true, bytes: vec![1, 2] }
         .into()
@@ -202,5 +208,34 @@ fn closed_doors() -> Vec<Event> {
             problem: Some("the authority says unauthorized".to_owned()),
         }
         .into(),
+    ]
+}
+
+pub(super) fn toll_stops() -> Vec<Event> {
+    let home = Country::read("DE");
+    let somalia = Toll { code: 252, country: Country::read("SO"), is_premium: false };
+    let turkey = Toll { code: 90, country: Country::read("TR"), is_premium: false };
+    let prefixes = vec!["002345".to_owned()];
+    let leads = vec!["*67".to_owned()];
+    let stop = TollStop { burst: vec![somalia], spared: Some(vec![turkey]), since: AT, leads, is_e164: true };
+    let options = vec![VpsOption::TrunkPrefixes(TrunkPrefixes(prefixes.clone())), VpsOption::TollStop(stop)];
+    let stopped = VpsSpec { options, ..profile(BackupExclusion::Never) };
+    let dialling = Dialling {
+        home,
+        confirmed_in: home,
+        prefixes,
+        is_e164: true,
+        unreadable: 12,
+        is_burst: true,
+        at: AT,
+    };
+    let partition = "acme".to_owned();
+    let mode = Some(RuleMode::StopNew);
+    vec![
+        DiallingLearned { subject: subject(), dialling }.into(),
+        HomeCountrySet { partition: Some(partition.clone()), country: home }.into(),
+        TollsAllowed { subject: subject(), tolls: vec![somalia] }.into(),
+        ServerRemembered { vps: subject().id, profile: stopped }.into(),
+        PartitionTollsSet { partition, mode, always_call: AlwaysCalled::default() }.into(),
     ]
 }

@@ -352,6 +352,10 @@ pub enum Report {
         /// What it has found.
         call: log_format::event::TestCall,
     },
+    /// How the reporting host's server writes numbers.
+    Dialling(VpsId, Box<log_format::event::Dialling>),
+    /// The destinations that a burst of calls should close to its server.
+    TollStop(VpsId, Box<log_format::event::TollStop>),
 }
 
 /// A setting whose value does not show whether it was chosen, since that may be the old default.
@@ -525,6 +529,10 @@ pub enum ComputeCommand {
     Probed(Box<Probed>),
     /// A command about the test calls of a server.
     TestCall(VpsId, TestCallCommand),
+    /// Sets the home country of the cluster or of a customer.
+    SetHome(log_format::event::HomeCountrySet),
+    /// Lets a server make all calls again, and takes the stopped destinations for usual.
+    AllowTolls(VpsId),
 }
 
 impl ComputeCommand {

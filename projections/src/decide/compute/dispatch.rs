@@ -57,6 +57,7 @@ fn need_host(rules: &Rules<'_>) -> Result<(), Refused> {
     allow(rules.command.by.credential.is_none(), "only a host reports that")
 }
 
+#[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     match asked {
         ComputeCommand::Report(report) => need_host(rules).map(|()| rules.report(report)),
@@ -78,6 +79,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::SetDefaults(change) => rules.set_defaults(&change),
         ComputeCommand::KeepCalls(change) => rules.keep_calls(change),
         ComputeCommand::SetTolls(set) => rules.set_customer_tolls(set),
+        ComputeCommand::SetHome(set) => rules.set_home(set),
+        ComputeCommand::AllowTolls(vps) => rules.allow_tolls(vps),
         ComputeCommand::ReadCalls(systems, has_messages) => rules.read_calls(&systems, has_messages),
         ComputeCommand::AddFollowingJob(schedule) => rules.add_following_job(schedule),
         ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),

@@ -56,6 +56,7 @@ pub use networks::following::{Dependence, Follows, MoveWarning, Unreachable};
 pub use networks::paths::{PathTrouble, ProbeVerdict};
 pub use servers::certificates::{check_acme, foreign_name_in_words, plain_dns_name};
 pub use servers::deletion::KEPT_FOR;
+pub use servers::dialling::HomeSource;
 pub use servers::outages::ServiceReport;
 pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::shared::Recovery;
@@ -63,6 +64,7 @@ pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use servers::test_calls::{
     RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, lack_of_test_account,
 };
+pub use servers::tolls::TollGap;
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::INVITATION_LASTS;
 pub use sites::points::{MAX_OFFERS, quota_in_words};

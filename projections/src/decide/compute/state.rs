@@ -364,6 +364,9 @@ pub struct Compute {
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// What toll fraud leads to at each customer.
     pub(super) tolls: BTreeMap<String, PartitionTollsSet>,
+    /// The home country of the cluster, under `None`, and of each customer.
+    #[serde(default)]
+    pub(super) homes: BTreeMap<Option<String>, log_format::event::Country>,
     /// Whether 0.2.0 or a later version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
     /// When the defaults got their present time between two proofs.

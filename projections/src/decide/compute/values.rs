@@ -74,6 +74,9 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     rules.modes.reverse();
     rules.modes.sort_by_key(|(rule, _)| *rule as usize);
     rules.modes.dedup_by_key(|(rule, _)| *rule);
+    if let Some((_, mode)) = rules.modes.iter().find(|(rule, mode)| !mode.fits(*rule)) {
+        return Err(crate::decide::protection::settings::unfit_mode(*mode));
+    }
     let limit = rules.bad_registrations_per_minute;
     limit.map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
     Ok(rules)

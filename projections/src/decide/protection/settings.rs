@@ -1,17 +1,20 @@
 //! The cluster's settings: their state, and the rules for changing them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, BlockScope, EnforcementMode, Event, GeoDatabaseChosen, GeoPolicy, GeoProtection, PortRange, Rule,
-    RuleMode, Sealed, SettingChange, SettingsChanged, SettingsEvent, Text, UrlSealed, begins_with_word,
+    Actor, BlockScope, EnforcementMode, Event, Feature, GeoDatabaseChosen, GeoPolicy, GeoProtection,
+    PortRange, Rule, RuleMode, Sealed, SettingChange, SettingsChanged, SettingsEvent, Text, UrlSealed,
+    begins_with_word,
 };
+use log_format::ids::Level;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::feeds::MAX_FEEDS;
-use crate::decide::Rejection;
+use crate::decide::{Refused, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::url::WebUrl;
 
@@ -113,6 +116,25 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// What an event means at its level of the log. Until bursts of calls were stopped, `observe`
+    /// was the default of `account-fraud`, and so setting it left no choice in the state.
+    pub(crate) fn as_meant(event: &SettingsEvent, level: Level) -> Cow<'_, SettingsEvent> {
+        if Feature::TollStops.is_in(level) {
+            return Cow::Borrowed(event);
+        }
+        let mut meant = event.clone();
+        if let SettingsEvent::Changed(changed) = &mut meant {
+            for change in &mut changed.changes {
+                if let SettingChange::RuleMode { rule: Rule::AccountFraud, mode: mode @ RuleMode::Observe } =
+                    change
+                {
+                    *mode = RuleMode::standard(Rule::AccountFraud);
+                }
+            }
+        }
+        Cow::Owned(meant)
+    }
+
     /// Folds one change.
     pub fn evolve(&mut self, event: &SettingsEvent) {
         if let SettingsEvent::GeoDatabaseChosen(chosen) = event {
@@ -347,12 +369,18 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
         SettingChange::FeedQuorum(quorum) => {
             check_range(field, u64::from(*quorum), 1, u64::try_from(MAX_FEEDS).unwrap_or(u64::MAX))
         }
+        SettingChange::RuleMode { rule, mode } if !mode.fits(*rule) => Err(unfit_mode(*mode).into()),
         SettingChange::Mode(EnforcementMode::Block | EnforcementMode::Watch)
         | SettingChange::BlockScope(BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers)
         | SettingChange::RuleMode { .. } => Ok(()),
         SettingChange::Webhook(url) if url.is_empty() => Ok(()),
         SettingChange::Webhook(url) => WebUrl::parse(url.as_bytes()).map(drop).map_err(Rejection::WebhookUrl),
     }
+}
+
+/// Why a rule cannot have this mode.
+pub(in crate::decide) fn unfit_mode(mode: RuleMode) -> Refused {
+    Refused::invalid("rules", mode.name(), "is only for account-fraud; use off, observe or enforce")
 }
 
 fn check_ports(range: &PortRange) -> Result<(), Rejection> {

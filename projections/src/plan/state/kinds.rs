@@ -71,6 +71,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::PartitionDelisted
         | Kind::PartitionCountriesSet
         | Kind::PartitionTollsSet
+        | Kind::HomeCountrySet
         | Kind::CertificateNamesGiven
         | Kind::QuotasSet
         | Kind::LimitsImposed => Keeping::History,
@@ -220,6 +221,8 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::ServersAsked
         | Kind::TestCallSet
         | Kind::TestCallMade
+        | Kind::DiallingLearned
+        | Kind::TollsAllowed
         | Kind::CallHabitsLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
         Kind::JobStarted
         | Kind::JobStepDone

@@ -92,6 +92,8 @@ fn reports() -> Vec<Report> {
         Report::PublicAddresses(Vec::new(), None),
         super::encryption::sending(TWO, Some(Lane::Odd)),
         failed_test_call(),
+        Report::Dialling(VPS, Box::default()),
+        Report::TollStop(VPS, Box::default()),
     ]
 }
 
@@ -443,6 +445,8 @@ fn commands() -> Vec<ComputeCommand> {
                 is_checked: true,
             }),
             ComputeCommand::TestCall(VPS, TestCallCommand::Set(test_calls::account("199", "600"))),
+            ComputeCommand::SetHome(Default::default()),
+            ComputeCommand::AllowTolls(VPS),
         ],
     ]
     .concat()

@@ -1,9 +1,98 @@
 //! When toll fraud restricts a server, and what its engine is told then.
 
+use projections::decide::{HomeSource, TollGap};
 use projections::plan::manifests::Manifests;
 use projections::plan::servers::run_config;
 
 use super::*;
+
+fn learn(cluster: &mut Cluster, dialling: Dialling) {
+    let vps = cluster.vps("pbx").clone();
+    let known = cluster.state().dialling(vps.id).map(|known| known.at).unwrap_or_default();
+    let dialling = Dialling { at: known.after(std::time::Duration::from_secs(1)), ..dialling };
+    assert_eq!(cluster.report(vps.place.host, Report::Dialling(vps.id, Box::new(dialling))).len(), 1);
+}
+
+fn confirmed_in_germany() -> Dialling {
+    let home = Country::read("DE");
+    Dialling { home, confirmed_in: home, prefixes: vec!["77#".to_owned()], ..Dialling::default() }
+}
+
+fn somalia() -> TollStop {
+    let burst = vec![Toll { code: 252, country: Country::read("SO"), is_premium: false }];
+    TollStop { burst, spared: Some(Vec::new()), since: Timestamp::from_seconds(5), ..TollStop::default() }
+}
+
+/// Whether the cluster takes the report.
+fn report_stop(cluster: &mut Cluster, stop: TollStop) -> bool {
+    let vps = cluster.vps("pbx").clone();
+    !cluster.report(vps.place.host, Report::TollStop(vps.id, Box::new(stop))).is_empty()
+}
+
+pub(super) fn stop_somalia(cluster: &mut Cluster) -> bool {
+    learn(cluster, confirmed_in_germany());
+    report_stop(cluster, somalia())
+}
+
+fn gap(cluster: &Cluster) -> Option<TollGap> {
+    cluster.state().toll_gap(cluster.vps("pbx"), &Default::default())
+}
+
+#[test]
+fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation() {
+    let mut cluster = Cluster::new();
+    let id = cluster.vps("pbx").id;
+    let home = |cluster: &Cluster| {
+        cluster.state().home(cluster.vps("pbx")).map(|(country, source)| (country.to_string(), source))
+    };
+    let set = |partition: Option<&str>, code| {
+        let partition = partition.map(str::to_owned);
+        ComputeCommand::SetHome(HomeCountrySet { partition, country: Country::read(code) })
+    };
+    assert_eq!((home(&cluster), gap(&cluster)), (None, Some(TollGap::NoHome)));
+    cluster.grant(set(None, "AT"));
+    assert_eq!(home(&cluster), Some(("AT".to_owned(), HomeSource::Cluster)));
+    learn(&mut cluster, confirmed_in_germany());
+    assert_eq!((home(&cluster), gap(&cluster)), (Some(("DE".to_owned(), HomeSource::Learned)), None));
+    cluster.grant(set(Some("system"), "CH"));
+    assert_eq!(home(&cluster), Some(("CH".to_owned(), HomeSource::Customer)));
+    assert_eq!(gap(&cluster), Some(TollGap::Unconfirmed));
+    assert!(!report_stop(&mut cluster, somalia()));
+    cluster.grant(set_option(id, VpsOption::HomeCountry(HomeCountry(Country::read("DE")))));
+    assert_eq!((home(&cluster), gap(&cluster)), (Some(("DE".to_owned(), HomeSource::Server)), None));
+}
+
+#[test]
+fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
+    let mut cluster = Cluster::new();
+    let id = cluster.vps("pbx").id;
+    cluster.refuse(ComputeCommand::AllowTolls(id), "nothing_stopped", "pbx");
+    assert!(stop_somalia(&mut cluster));
+    let options = run_config(cluster.state(), &cluster.vps("pbx").profile, "main").options;
+    let told = options.iter().filter(|option| option.is_about_tolls()).map(ToString::to_string);
+    assert_eq!(Vec::from_iter(told), ["DE", "77#", "+252 SO and other new costly destinations"]);
+    let manifests = Manifests { compute: cluster.state(), cluster: Default::default() };
+    assert_eq!(manifests.of_server(cluster.vps("pbx")).spec().toll_stop(), None);
+
+    assert!(report_stop(&mut cluster, TollStop { spared: None, ..somalia() }));
+    assert!(!report_stop(&mut cluster, somalia()), "a late report does not widen it again");
+    cluster.grant(ComputeCommand::AllowTolls(id));
+    assert!(!cluster.vps("pbx").profile.stops_tolls());
+    let usual = &cluster.state().call_habits(id).unwrap().usual;
+    assert_eq!(Vec::from_iter(usual.iter().map(|usual| usual.toll)), somalia().burst);
+    assert!(!report_stop(&mut cluster, somalia()), "nor does it undo the user's word");
+}
+
+#[test]
+fn observe_stops_no_burst() {
+    let mut cluster = Cluster::new();
+    cluster.grant(ComputeCommand::SetTolls(PartitionTollsSet {
+        partition: "system".to_owned(),
+        mode: Some(RuleMode::Observe),
+        ..Default::default()
+    }));
+    assert!(!stop_somalia(&mut cluster));
+}
 
 #[test]
 fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
@@ -23,6 +112,8 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     assert_eq!(cluster.report(host, Report::Fraud(id)), []);
     let habits = Box::new(CallHabits { home: Country::read("DE"), ..CallHabits::default() });
     assert_eq!([0; 2].map(|_| cluster.report(host, Report::Habits(id, habits.clone())).len()), [1, 0]);
+    assert_eq!(cluster.report(host, Report::Fraud(id)), [], "the home that 0.3.0 has guessed is forgotten");
+    learn(&mut cluster, Dialling { home: Country::read("DE"), ..Dialling::default() });
     cluster.grant(choose(None));
     assert_eq!(cluster.report(host, Report::Fraud(id)), []);
     cluster.grant(choose(Some(RuleMode::Enforce)));

@@ -114,6 +114,7 @@ fn terms() -> Vec<Row> {
 fn protection(subject: Subject) -> Vec<Row> {
     let at = Timestamp::ZERO;
     let habits = CallHabits { home: None, since: at, at, usual: vec![], peak: TollLoad::default() };
+    let dialling = Dialling { unreadable: 3, ..Dialling::default() };
     let geo = GeoProtection { is_on: true, policy: GeoPolicy::Deny, countries: vec![] };
     let note = Text::new(b"office");
     vec![
@@ -121,6 +122,15 @@ fn protection(subject: Subject) -> Vec<Row> {
             PartitionTollsSet { partition: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
             |cluster, name| cluster.state().customer_tolls(name).is_some().to_string(),
         ),
+        (HomeCountrySet { partition: Some(acme()), country: Country::read("DE") }.into(), |cluster, name| {
+            format!("{:?}", cluster.state().home_of(Some(name)))
+        }),
+        (DiallingLearned { subject: subject.clone(), dialling }.into(), |cluster, _| {
+            format!("{:?}", cluster.state().dialling(cluster.vps("a").id))
+        }),
+        (TollsAllowed { subject: subject.clone(), tolls: vec![] }.into(), |cluster, _| {
+            cluster.state().tolls_allowed_at(cluster.vps("a").id).to_string()
+        }),
         (CallHabitsLearned { subject: subject.clone(), habits }.into(), |cluster, _| {
             format!("{:?}", cluster.state().call_habits(cluster.vps("a").id))
         }),

@@ -52,6 +52,8 @@ commands! {
     "Describe": Asked::Partition(_, PartitionCommand::Describe(_)) => NO_SERVER;
     "KeepCalls": Asked::KeepCalls(_) => NO_SERVER;
     "SetTolls": Asked::SetTolls(_) => NO_SERVER;
+    "SetHome": Asked::SetHome(_) => NO_SERVER;
+    "AllowTolls": Asked::AllowTolls(_) => DRAWN;
     "TestCall": Asked::TestCall(..) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
     "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;

@@ -218,6 +218,12 @@ impl World {
         // Trunks that are on already are restricted instead.
         let is_open = messages::has_trunks(&vps.profile.options) && !vps.profile.is_home_only();
         let is_home = is_on && is_open && side == Side::Source;
+        let is_restricted = messages::has_trunks(&vps.profile.options) && vps.profile.is_home_only();
+        if is_on && is_restricted && side == Side::Source {
+            self.note_restriction((side, vps.id), false);
+            let line = format!("calls allow {}", vps.profile.name);
+            return self.ask(side, &line, ComputeCommand::AllowTolls(vps.id)).ok().map(drop);
+        }
         let choice = if is_home {
             "home --home-country DE"
         } else if is_on {

@@ -120,7 +120,7 @@ impl PortRules {
         let (to_trunks, trunk_chains) = match (settings.trunks, &settings.tolls[..]) {
             (Trunks::Off, _) => ("jump $ID_trunks", trunks::declarations()),
             (Trunks::On, []) => ("", String::new()),
-            (Trunks::On, prefixes) => ("jump $ID_tolls", trunks::toll_declarations(prefixes, card)),
+            (Trunks::On, _) => ("jump $ID_tolls", trunks::toll_declarations(settings, card)),
         };
         let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
         let mut words = vec![

@@ -21,9 +21,12 @@ pub(crate) struct Settings {
     allowed: Vec<AllowedAddress>,
     #[serde(default)]
     pub(super) trunks: Trunks,
-    /// Empty unless the server may call only at home.
+    /// Empty unless some destinations are closed to the server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) tolls: Vec<TollPrefix>,
+    /// A number that ends in one of these passes all the same.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) emergency_numbers: Vec<String>,
     /// Who may reach which port.
     #[serde(default)]
     pub(super) ports: InboundPorts,
@@ -75,12 +78,14 @@ impl Settings {
             })
         };
         let options = &definition.options;
+        let (tolls, emergency_numbers) = toll_prefixes(options).unwrap_or_default();
         Self {
             mode: VpsOption::address_filter(options).copied().unwrap_or_default(),
             allowed: VpsOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
             mbps: VpsOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
             trunks: VpsOption::trunks(options).copied().unwrap_or_default(),
-            tolls: VpsOption::home_only(options).map(|_| toll_prefixes(options)).unwrap_or_default(),
+            tolls,
+            emergency_numbers,
             ports: VpsOption::ports(options).cloned().unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
@@ -193,11 +198,19 @@ impl Card {
     }
 }
 
-fn toll_prefixes(options: &[VpsOption]) -> Vec<TollPrefix> {
+/// With the emergency numbers; `None` if no destination is closed.
+fn toll_prefixes(options: &[VpsOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
+    let stop = VpsOption::toll_stop(options);
+    let closed = numbering::Closed { is_home_only: VpsOption::home_only(options).is_some(), stop };
+    closed.has_any().then_some(())?;
     let always = VpsOption::always_call(options).map_or(&[][..], |countries| &countries.0);
-    let plan = numbering::Plan::new(VpsOption::home_country(options).and_then(|home| home.0), always);
+    let prefixes = VpsOption::trunk_prefixes(options).map(|set| set.0.clone()).unwrap_or_default();
+    let is_e164 = stop.is_some_and(|stop| stop.is_e164);
+    let format = numbering::TrunkFormat { prefixes, is_e164, is_confirmed: true };
+    let plan = numbering::Plan::new(VpsOption::home_country(options).and_then(|home| home.0), always, format);
     let stored = |numbering::Prefix { text, digits, is_toll }| TollPrefix { text, digits, is_toll };
-    plan.prefixes().into_iter().map(stored).collect()
+    let prefixes = plan.prefixes(closed).into_iter().map(stored).collect();
+    Some((prefixes, plan.emergency_numbers().map(str::to_owned).collect()))
 }
 
 /// The address that a card derives from its MAC address: modified EUI-64, as in RFC 4291.

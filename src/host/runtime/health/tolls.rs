@@ -13,7 +13,9 @@ use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
 use projections::alerts::{About, AlertKind};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report};
+use projections::decide::{
+    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap,
+};
 use projections::plan::servers::run_config;
 use projections::read::ReadModels;
 use tokio::task::JoinHandle;
@@ -35,10 +37,17 @@ pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) 
     let (terms, about) = match system {
         RecordedSystem::Server(id) => {
             let vps = compute.vps(id)?;
+            // The home and the format may be known here a moment before the log has them.
+            let gap = compute.toll_gap(vps, settings);
             let terms = TollTerms {
                 is_judged: compute.fraud_mode(&vps.profile, settings) != RuleMode::Off,
+                may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: vps.profile.is_home_only(),
-                home: vps.profile.home_country(),
+                stop: vps.profile.toll_stop().cloned(),
+                home: vps.profile.home_country().or_else(|| compute.home_of(Some(&vps.profile.partition))),
+                prefixes: vps.profile.trunk_prefixes().to_vec(),
+                dialling: compute.dialling(id).cloned().unwrap_or_default(),
+                dismissed_at: compute.tolls_allowed_at(id),
                 always: compute.always_called(&vps.profile),
                 habits: compute.call_habits(id).cloned().unwrap_or_default(),
                 ..TollTerms::default()
@@ -54,7 +63,8 @@ pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) 
     let alerts = &views.mail.alerts;
     let dismissed_at =
         alerts.has_dismissals().then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
-    Some(TollTerms { dismissed_at: dismissed_at.flatten().unwrap_or_default(), ..terms })
+    let dismissed_at = dismissed_at.flatten().unwrap_or_default().max(terms.dismissed_at);
+    Some(TollTerms { dismissed_at, cluster_home: compute.home_of(None), ..terms })
 }
 
 /// What is on its way. Each server has one request to the engine service at a time.
@@ -73,7 +83,7 @@ impl TollWork {
         news: Vec<(RecordedSystem, TollNews)>,
     ) {
         let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
-        for (system, TollNews { is_fraud, note, habits, orders }) in news {
+        for (system, TollNews { is_fraud, note, habits, dialling, stop, orders }) in news {
             if let Some(note) = note {
                 let _told_again_with_its_next_change = host
                     .inbox
@@ -82,9 +92,12 @@ impl TollWork {
             let RecordedSystem::Server(id) = system else { continue };
             let habits = habits.filter(|_| views.compute.keeps_call_habits());
             reports.extend(habits.map(|habits| Report::Habits(id, Box::new(habits))));
+            let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
+            reports.extend(dialling.map(|dialling| Report::Dialling(id, Box::new(dialling))));
             let is_due = |vps| views.compute.restriction(vps, views.settings.current()).is_some();
             reports
                 .extend((is_fraud && views.compute.vps(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
+            reports.extend(stop.map(|stop| Report::TollStop(id, Box::new(stop))));
             if orders != TollOrders::default() {
                 self.orders.entry(id).or_default().0.add(orders);
             }

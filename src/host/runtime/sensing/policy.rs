@@ -138,7 +138,7 @@ pub(crate) fn connection_ports(surroundings: &Surroundings) -> Vec<PortRange> {
 const fn mode_of(mode: RuleMode) -> Mode {
     match mode {
         RuleMode::Off => Mode::Off,
-        RuleMode::Observe => Mode::Observe,
+        RuleMode::Observe | RuleMode::StopNew => Mode::Observe,
         RuleMode::Enforce => Mode::Enforce,
     }
 }

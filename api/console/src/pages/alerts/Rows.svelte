@@ -14,6 +14,7 @@
   import Dismiss from './Dismiss.svelte';
   import Item from './Item.svelte';
   import { DETAILED, detailOf, isMendedByTakeover, linkOf, nameOf, rowsOf, type Row } from './rows';
+  import AllowCalls from './AllowCalls.svelte';
   import Silence from './Silence.svelte';
   import StopFraud from './StopFraud.svelte';
 
@@ -90,6 +91,7 @@
           host={first.subject}
         />{/if}
       <StopFraud {alerts} {what} />
+      <AllowCalls {alerts} {what} />
       {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>
           {link.text}
         </a>{/if}

@@ -13,10 +13,11 @@
   import Section from '../../components/Section.svelte';
   import { done, mayAct } from '../compute/writes';
   import type { Tolls } from './dto';
+  import Home from './Home.svelte';
 
   const { partition }: { partition: string } = $props();
 
-  const MODES = ['cluster', 'observe', 'enforce', 'off'] as const;
+  const MODES = ['cluster', 'observe', 'stop-new', 'enforce', 'off'] as const;
   const say = words.calls.tolls;
   const path = $derived(`/partitions/${partition}/tolls`);
   const chosen = new Polled<Tolls>(() => path, { idleMs: 60_000 });
@@ -54,6 +55,7 @@
       ]}
     />{/if}
 </Section>
+<Home {partition} />
 
 {#if form !== null}
   {@const typed = form}

@@ -14,3 +14,4 @@ export type Quality = Schemas['CallQuality'];
 export type QualityPoint = Schemas['QualityPoint'];
 export type Settings = Schemas['CallSettings'];
 export type Tolls = Schemas['TollSettings'];
+export type Home = Schemas['Home'];

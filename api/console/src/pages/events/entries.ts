@@ -44,6 +44,9 @@ export const KINDS = {
     'CallRecordsSet',
     'CallHabitsLearned',
     'PartitionTollsSet',
+    'DiallingLearned',
+    'HomeCountrySet',
+    'TollsAllowed',
   ],
   hosts: [
     'HostEnrolled',

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Rule } from '../../lib/dto';
-  import { RULE_GROUPS, RULE_MODES, type RuleMode, type Settings } from './settings';
+  import { modesOf, RULE_GROUPS, type RuleMode, type Settings } from './settings';
 
   const { rules, onchange }: { rules: Settings['rules']; onchange: (part: Partial<Settings>) => void } =
     $props();
@@ -30,7 +30,7 @@
           <p class="dim">{words.firewall.finds[rule]}</p>
         </div>
         <div class="modes">
-          {#each RULE_MODES as mode (mode)}
+          {#each modesOf(rule) as mode (mode)}
             <label class={mode} class:chosen={rules[rule] === mode}>
               <input
                 type="radio"

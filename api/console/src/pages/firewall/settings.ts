@@ -6,7 +6,7 @@ import type { Rule } from '../../lib/dto';
 type Answer = components['schemas']['FirewallSettings'];
 export type Geo = NonNullable<Answer['geo']>;
 export type Ports = Answer['sip_ports'][number];
-export type RuleMode = 'off' | 'observe' | 'enforce';
+export type RuleMode = 'off' | 'observe' | 'stop-new' | 'enforce';
 export type Preset = 'standard' | 'sipprot-compat';
 
 /** The settings as `GET /settings/firewall` answers: nothing is missing. */
@@ -17,7 +17,9 @@ export interface Settings extends Omit<Required<Answer>, 'rules'> {
 type Values = Omit<Settings, 'version' | 'preset' | 'chosen'>;
 type PresetValues = Omit<Values, 'mode' | 'sip_ports' | 'block_scope' | 'geo' | 'feed_quorum' | 'webhook'>;
 
-export const RULE_MODES: readonly RuleMode[] = ['off', 'observe', 'enforce'];
+/** The modes that a rule can have. */
+export const modesOf = (rule: string): readonly RuleMode[] =>
+  rule === 'account-fraud' ? ['off', 'observe', 'stop-new', 'enforce'] : ['off', 'observe', 'enforce'];
 
 /** Each rule once, by what it protects from. */
 export const RULE_GROUPS = {
@@ -43,7 +45,7 @@ function rules(modeOf: (rule: Rule) => RuleMode): Settings['rules'] {
   return Object.fromEntries(RULES.map((rule) => [rule, modeOf(rule)])) as Settings['rules'];
 }
 
-const QUIET: readonly Rule[] = ['account-fraud', 'not-sip', 'tls-sessions'];
+const QUIET: readonly Rule[] = ['not-sip', 'tls-sessions'];
 const CLASSIC: readonly Rule[] = ['bad-registrations', 'blocked-user-agent', 'tftp', 'dns'];
 
 const STANDARD: PresetValues = {
@@ -51,7 +53,7 @@ const STANDARD: PresetValues = {
   block_seconds: [3600, 14_400, 86_400],
   block_threshold: 3,
   blocked_user_agents: ['friendly-scanner', 'sipsak', 'Elite'],
-  rules: rules((rule) => (QUIET.includes(rule) ? 'observe' : 'enforce')),
+  rules: { ...rules((rule) => (QUIET.includes(rule) ? 'observe' : 'enforce')), 'account-fraud': 'stop-new' },
 };
 
 /** What the host sets for `PUT /settings/firewall/preset`: here, so that it can be previewed and changed before it is saved. */

@@ -10,6 +10,7 @@
   import type { Readiness } from '../compute/dto';
   import Nothing from '../compute/Nothing.svelte';
   import Remark from '../compute/Remark.svelte';
+  import { laterWithTexts } from '../guest/later';
   import { whyNoDefaults } from './actions';
   import { alertsInWords, backupsInWords, hasServers } from './answer';
   import ByHost from './ByHost.svelte';
@@ -27,6 +28,8 @@
   const dialogs = { defaults: laterDefaults(), balance: laterBalance() };
   let open = $state<keyof typeof dialogs | null>(null);
   $effect(() => (open === null ? undefined : void dialogs[open].load()));
+  const fraud = laterWithTexts(() => import('../calls/OpenToFraud.svelte'), 'calls');
+  $effect(() => (isHosting ? void fraud.load() : undefined));
 </script>
 
 <Head title={words.titles.failover}>
@@ -75,6 +78,7 @@
       </dl>
     </div>
   </Section>
+  {#if isHosting && fraud.Component !== null}<fraud.Component open={value.open_to_fraud} />{/if}
 {/if}
 {#if open !== null}
   {@const { Component } = dialogs[open]}

@@ -14,6 +14,7 @@
   import { forms } from '../vps/asked.svelte';
   import { addressesOf } from '../vps/cards';
   import { shownCpus } from '../vps/cpus';
+  import { laterWithTexts } from '../guest/later';
   import { storageFacts } from '../vps/facts';
   import { isHeld } from '../vps/servers';
   import { shownCheck } from './check';
@@ -32,6 +33,8 @@
   const addresses = $derived(addressesOf(vps));
   const { last_stop: stop, load } = $derived(vps);
   const refused = $derived(isHeld(vps) ? own.busy : null);
+  const dialling = laterWithTexts(() => import('../calls/Dialling.svelte'), 'calls');
+  $effect(() => void dialling.load());
 </script>
 
 <Section title={say.details}>
@@ -80,6 +83,7 @@
 
 {#if !showsPast()}
   {#if vps.nics.length > 0}<TestCall {vps} />{/if}
+  {#if vps.nics.length > 0 && dialling.Component !== null}<dialling.Component {vps} />{/if}
   <Section title={own.storage}>
     <p class="dim">{own.storageMore}</p>
     <Facts facts={storageFacts(vps)} />

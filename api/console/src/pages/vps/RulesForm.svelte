@@ -9,6 +9,7 @@
   import type { Vps } from '../compute/dto';
   import { whole } from '../compute/fields';
   import { done } from '../compute/writes';
+  import { modesOf } from '../firewall/settings';
 
   const { vps, onclose }: { vps: Vps; onclose: () => void } = $props();
 
@@ -55,7 +56,7 @@
       <span>{text}</span>
       <select class="field" aria-label={text} bind:value={modes[rule]}>
         <option value="">{say.asCluster}</option>
-        {#each Object.entries(say.modes) as [mode, name] (mode)}<option value={mode}>{name}</option>{/each}
+        {#each modesOf(rule) as mode (mode)}<option value={mode}>{say.modes[mode]}</option>{/each}
       </select>
     {/each}
   </div>

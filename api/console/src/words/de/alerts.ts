@@ -358,6 +358,14 @@ export const alerts: Words['alerts'] = {
       (server) => `Die Trunks von ${server} sind aus.`,
       'Schalten Sie sie ein, sobald kein anderer Server seine Konten benutzt.',
     ],
+    'calls-stopped': [
+      (server) => `Anrufe von ${server} zu einigen Zielen sind noch gestoppt.`,
+      'Eine Welle von Anrufen hat sie gesperrt. Erlauben Sie sie, wenn sie gewollt sind oder die Lücke geschlossen ist.',
+    ],
+    'numbers-unreadable': [
+      (names) => `Die Nummern, die ${names} wählt, sind nicht lesbar.`,
+      'Solche Anrufe können teuer sein, ohne gestoppt zu werden. Setzen Sie das Heimatland oder das Präfix des Trunks.',
+    ],
     'site-took-over': [
       (site) => `Der Standort ${site} betreibt Server dieses Clusters.`,
       'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
@@ -500,6 +508,11 @@ export const alerts: Words['alerts'] = {
     n === 1 ? 'Den betroffenen Server zeigen' : `Alle ${count.format(n)} betroffenen Server zeigen`,
   fold: 'Weniger zeigen',
 
+  allowCalls: {
+    allow: 'Diese Anrufe erlauben',
+    title: 'Sind diese Anrufe gewollt?',
+    text: 'Der Server darf wieder alle Anrufe führen, und die gestoppten Ziele gelten als üblich für ihn.',
+  },
   fraud: {
     stop: 'Auslandsanrufe stoppen',
     title: 'Anrufe ins Ausland und zu Mehrwertnummern stoppen?',

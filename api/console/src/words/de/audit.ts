@@ -194,6 +194,8 @@ export const audit: Words['audit'] = {
     'certificate.change': 'Zertifikat geändert',
     'calls.set': 'Aufbewahrung der Anrufe geändert',
     'partition.tolls': 'Reaktion auf Gebührenbetrug geändert',
+    'calls.set-home': 'Heimatland geändert',
+    'vps.allow-calls': 'Gestoppte Anrufe erlaubt',
     'calls.read': 'Anrufe eingesehen',
     'vps.test-call': 'Testanruf',
     'vps.set-test-call': 'Konto für Testanrufe geändert',

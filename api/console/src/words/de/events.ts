@@ -492,6 +492,10 @@ export const events: Words['events'] = {
     RenewalRescheduled: ({ of }) => `Die CA wünscht eine andere Zeit für die Erneuerung von ${of('names')}.`,
     CallHabitsLearned: ({ of }) =>
       `Der Host hat gelernt, welche Auslandsanrufe bei ${of('vps')} üblich sind.`,
+    DiallingLearned: ({ of }) => `Der Host hat gelernt, wie ${of('vps')} Rufnummern schreibt.`,
+    HomeCountrySet: ({ of }) =>
+      `Das Heimatland ${of('partition') === '' ? 'des Clusters' : `von ${of('partition')}`} wurde geändert.`,
+    TollsAllowed: ({ of }) => `Die gestoppten Anrufe von ${of('vps')} sind gewollt und wieder erlaubt.`,
     PartitionTollsSet: ({ of }) => `Für ${of('partition')} ist gewählt, was auf Gebührenbetrug folgt.`,
     EncryptionSet: () =>
       'Die Verschlüsselung der Tunnel wurde geändert, oder neue Schlüssel wurden verlangt.',

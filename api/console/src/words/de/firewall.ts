@@ -101,7 +101,7 @@ export const firewall: Words['firewall'] = {
   ruleAttacks: 'Angriffe, die diese Regel gefunden hat',
   ruleNamed: (rule) => `Regel „${rule}“`,
   ruleCount: (n) => many(n, 'Regel', 'Regeln'),
-  ruleModes: { off: 'Aus', observe: 'Beobachtet', enforce: 'Sperrt' },
+  ruleModes: { off: 'Aus', observe: 'Beobachtet', 'stop-new': 'Stoppt neue', enforce: 'Sperrt' },
   ruleGroups: {
     passwords: 'Erratene Passwörter',
     tools: 'Angriffswerkzeuge',
@@ -132,7 +132,7 @@ export const firewall: Words['firewall'] = {
     'prefix-walk': 'Eine Nummer, mit mehreren Vorwahlen angerufen.',
     'toll-fraud': 'Anrufe unbekannter Quellen zu fernen Zielen.',
     'account-fraud':
-      'Ungewöhnlich viele Anrufe einer Anlage ins Ausland oder zu Mehrwertnummern. Wird die Regel durchgesetzt, darf der Server dann nur im Inland anrufen.',
+      'Ungewöhnlich viele Anrufe einer Anlage ins Ausland oder zu Mehrwertnummern. Standardmäßig werden dann neue teure Ziele gestoppt; sperrt die Regel, alle ausländischen.',
     'request-rate': 'Mehr als fünf Anfragen pro Sekunde ohne Passwort.',
     flood: 'Mehr neue Adressen an einer Telefonanlage, als sie Anrufer haben kann.',
     reflection: 'DNS-Antworten, nach denen niemand gefragt hat.',

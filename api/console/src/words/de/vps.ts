@@ -225,5 +225,5 @@ export const vps: Words['vps'] = {
     'Ein Server kann für jede Regel eine eigene Betriebsart haben, und ein eigenes Rate-Limit für Authentifizierungsfehler.',
   badRegistrations: 'Authentifizierungsfehler pro Minute',
   asCluster: 'Wie der Cluster',
-  modes: { off: 'Aus', observe: 'Beobachtet', enforce: 'Sperrt' },
+  modes: { off: 'Aus', observe: 'Beobachtet', 'stop-new': 'Stoppt neue', enforce: 'Sperrt' },
 };

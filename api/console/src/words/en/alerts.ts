@@ -338,6 +338,14 @@ const kinds = {
     (server) => `The trunks of ${server} are off.`,
     'Switch them on once no other server uses its accounts.',
   ],
+  'calls-stopped': [
+    (server) => `Calls of ${server} to some destinations are still stopped.`,
+    'A burst of calls has closed them. Allow them if they are legitimate, or once the hole is closed.',
+  ],
+  'numbers-unreadable': [
+    (names) => `The numbers that ${names} dials cannot be read.`,
+    'Such calls may be costly without being stopped. Set the home country, or the prefix of the trunk.',
+  ],
   'site-took-over': [
     (site) => `The site ${site} runs servers of this cluster.`,
     'They cannot start here until you fail them back.',
@@ -482,6 +490,11 @@ export const alerts = {
     n === 1 ? 'Show the affected server' : `Show all ${count.format(n)} affected servers`,
   fold: 'Show fewer',
 
+  allowCalls: {
+    allow: 'Allow these calls',
+    title: 'Are these calls legitimate?',
+    text: 'The server may make all calls again, and the stopped destinations count as usual for it.',
+  },
   fraud: {
     stop: 'Stop foreign calls',
     title: 'Stop foreign and premium calls?',

@@ -94,7 +94,7 @@ export const firewall = {
   ruleAttacks: 'Attacks that this rule found',
   ruleNamed: (rule: string) => `Rule “${rule}”`,
   ruleCount: (n: number) => many(n, 'rule', 'rules'),
-  ruleModes: { off: 'Off', observe: 'Observed', enforce: 'Enforced' },
+  ruleModes: { off: 'Off', observe: 'Observed', 'stop-new': 'New ones stopped', enforce: 'Enforced' },
   ruleGroups: {
     passwords: 'Guessed passwords',
     tools: 'Attack tools',
@@ -123,7 +123,7 @@ export const firewall = {
     'prefix-walk': 'One number, called with several dialling prefixes.',
     'toll-fraud': 'Calls from unknown sources to far destinations.',
     'account-fraud':
-      'Unusually many foreign or premium calls of a system. If the rule is enforced, the server may then make only domestic calls.',
+      'Unusually many foreign or premium calls of a system. By default, new costly destinations are then stopped; if the rule is enforced, all foreign ones.',
     'request-rate': 'More than five requests a second without a password.',
     flood: 'More new addresses at one telephone system than it can have callers.',
     reflection: 'DNS answers that no one asked for.',

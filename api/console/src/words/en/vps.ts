@@ -221,5 +221,5 @@ export const vps = {
     'A server can have its own mode for each rule, and its own rate limit for failed authentications.',
   badRegistrations: 'Failed authentications a minute',
   asCluster: 'As the cluster',
-  modes: { off: 'Off', observe: 'Observed', enforce: 'Enforced' },
+  modes: { off: 'Off', observe: 'Observed', 'stop-new': 'New ones stopped', enforce: 'Enforced' },
 };

@@ -1,14 +1,14 @@
 //! How long calls are kept, and what toll fraud leads to.
 
-use api_types::compute::{CallSettings, PatchCallSettings, PutTollSettings, TollSettings};
+use api_types::compute::{CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings};
 use http::StatusCode;
-use log_format::event::{CallRetention, PartitionTollsSet, RuleMode};
+use log_format::event::{CallRetention, HomeCountrySet, PartitionTollsSet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
 use warp::reply::Response;
 
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::compute::options::parse_always_called;
+use crate::routes::compute::options::{parse_always_called, parse_home};
 use crate::routes::compute::parse_choice;
 use crate::routes::{harm, respond};
 
@@ -72,4 +72,28 @@ pub(super) async fn set_tolls(mut call: Call) -> Result<Response, ApiError> {
     };
     call.submit(CommandBody::compute(ComputeCommand::SetTolls(set))).await?;
     respond::json(StatusCode::OK, &tolls(&call)?.1)
+}
+
+fn home(call: &Call) -> Result<Home, ApiError> {
+    let partition = shown(call)?.partition;
+    let country = call.app.ports.reads.views().compute.home_of(partition.as_deref());
+    Ok(Home { country: country.map(|country| country.to_string()) })
+}
+
+pub(super) async fn show_home(mut call: Call) -> Result<Response, ApiError> {
+    crate::routes::users::present(&mut call).await?.json(&home(&call)?)
+}
+
+pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
+    let PutHome { country } = call.json().await?;
+    let country = parse_home("country", &country)?;
+    call.catch_up_with_log().await;
+    let set = HomeCountrySet { partition: shown(&call)?.partition, country };
+    call.submit(CommandBody::compute(ComputeCommand::SetHome(set))).await?;
+    respond::json(StatusCode::OK, &home(&call)?)
+}
+
+pub(super) async fn allow_calls(mut call: Call) -> Result<Response, ApiError> {
+    let id = call.vps().await?;
+    call.submit_compute(StatusCode::OK, ComputeCommand::AllowTolls(id)).await
 }

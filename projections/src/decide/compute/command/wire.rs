@@ -130,6 +130,8 @@ pub(super) enum WireCommand {
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
     TestCall(VpsId, super::TestCallCommand),
+    SetHome(log_format::event::HomeCountrySet),
+    AllowTolls(VpsId),
 }
 
 /// A [`NewClone`] without the choice of its trunks.
@@ -175,7 +177,7 @@ macro_rules! convert {
             SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
-            Probed(a), ChangeDataset(a), TestCall(a, b),
+            Probed(a), ChangeDataset(a), TestCall(a, b), SetHome(a), AllowTolls(a),
         )
     };
     ($value:ident: $from:ident { $($arms:tt)* } alike: $($variant:ident $fields:tt,)+) => {

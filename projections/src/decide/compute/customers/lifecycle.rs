@@ -132,6 +132,7 @@ impl Compute {
             self.certificates.forget_partition(partition);
             self.call_records.remove(&Some(partition.clone()));
             self.tolls.remove(partition);
+            self.homes.remove(&Some(partition.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.partition != *partition);
             self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != partition));
             self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(partition.clone())));

@@ -53,6 +53,8 @@ impl Rules<'_> {
             Report::Habits(vps, habits) => self.record_habits(vps, *habits),
             Report::TestCall { vps, occasion, job, call } => self.record_test_call(vps, occasion, job, call),
             Report::Fraud(vps) => self.stop_fraud(vps),
+            Report::Dialling(vps, dialling) => self.record_dialling(vps, *dialling),
+            Report::TollStop(vps, stop) => self.stop_burst(vps, *stop),
             Report::Fencing(report) => self.record_fencing(report),
             Report::PhonesBack(job, count) => self.record_phones_back(job, count),
             Report::Serves(vps, report) => self.record_service(vps, report),

@@ -3,6 +3,7 @@
 mod capacity;
 pub(super) mod certificates;
 pub(super) mod deletion;
+pub(super) mod dialling;
 pub(super) mod guests;
 mod heirs;
 mod images;
@@ -18,5 +19,5 @@ pub(super) mod service;
 pub(super) mod shared;
 pub(super) mod spread;
 pub(super) mod test_calls;
-mod tolls;
+pub(super) mod tolls;
 pub(super) mod trunks;

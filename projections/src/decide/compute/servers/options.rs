@@ -3,7 +3,8 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, CopyEvery, Cpus, DEFAULT_PROCESSES,
-    EngineKind, Mac, OtherServers, Privilege, Reachability, ServiceCheck, Trunks, VpsOption, VpsSpec,
+    EngineKind, Mac, OtherServers, Privilege, Reachability, ServiceCheck, TollStop, TrunkPrefixes, Trunks,
+    VpsOption, VpsSpec,
 };
 
 use super::certificates::is_dns_name;
@@ -27,6 +28,8 @@ const MAX_MBPS: u32 = 1_000_000;
 const MAX_PRIORITY: u32 = 1_000;
 /// The longest name or path of an ISO.
 const MAX_ISO_BYTES: usize = 4_096;
+const NO_PREFIXES: &str =
+    "cannot be dialled; name up to 6 prefixes of up to 16 digits, * and #, such as 002345";
 
 impl Rules<'_> {
     /// Sets options, if the server can have them and the caller may set them.
@@ -52,6 +55,7 @@ impl Rules<'_> {
             }
             if option == VpsOption::Trunks(Trunks::On) {
                 spec.set(VpsOption::HomeOnly(false));
+                spec.set(VpsOption::TollStop(TollStop::default()));
             }
             spec.set(option);
         }
@@ -160,7 +164,11 @@ pub(in crate::decide::compute) fn is_looser(spec: &VpsSpec, option: &VpsOption) 
         // Settings grant none of it: see `reachability.rs`.
         VpsOption::Reachability(_) => false,
         // Who may loosen these depends on the mode of a rule: see `tolls.rs`.
-        VpsOption::HomeOnly(_) | VpsOption::HomeCountry(_) | VpsOption::AlwaysCall(_) => false,
+        VpsOption::HomeOnly(_)
+        | VpsOption::HomeCountry(_)
+        | VpsOption::AlwaysCall(_)
+        | VpsOption::TrunkPrefixes(_)
+        | VpsOption::TollStop(_) => false,
         VpsOption::Priority(priority) => spec.priority() < *priority,
         VpsOption::CopyEvery(every) => *every != spec.copy_every(),
         VpsOption::Failover(mode) => *mode != spec.failover(),
@@ -210,6 +218,10 @@ fn normalised(mut option: VpsOption) -> VpsOption {
     } else if let VpsOption::AlwaysCall(countries) = &mut option {
         countries.0.sort();
         countries.0.dedup();
+    } else if let VpsOption::TrunkPrefixes(prefixes) = &mut option {
+        prefixes.0.retain(|prefix| !prefix.is_empty());
+        prefixes.0.sort();
+        prefixes.0.dedup();
     }
     option
 }
@@ -292,6 +304,8 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
         }
         (VpsOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
+        (VpsOption::TrunkPrefixes(own), _) => (!TrunkPrefixes::are_sound(&own.0)).then_some(NO_PREFIXES),
+        (VpsOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
         (VpsOption::Reachability(own), _) => flaw_of_reachability(own),
         (VpsOption::Ports(ports), _) => flaw_of_ports(ports),
         (VpsOption::Priority(priority), _) => {

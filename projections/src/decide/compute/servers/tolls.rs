@@ -2,13 +2,60 @@
 
 use log_format::event::{
     AlwaysCalled, CallHabits, CallHabitsLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
-    PartitionTollsSet, Privilege, Rule, RuleMode, Trunks, VpsChanged, VpsOption, VpsSpec,
+    PartitionTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
+    VpsChanged, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
+use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Vps};
 use crate::decide::{Refused, Settings};
+
+/// Why toll fraud at a server would not be stopped by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TollGap {
+    /// Its rule is off.
+    Off,
+    /// Its rule only observes.
+    Observed,
+    /// The cluster only watches.
+    WatchOnly,
+    /// A host of the cluster is too old.
+    OlderHost,
+    /// Its home country is not known.
+    NoHome,
+    /// No domestic call has confirmed how its trunks write numbers.
+    Unconfirmed,
+}
+
+impl TollGap {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Off => "off",
+            Self::Observed => "observed",
+            Self::WatchOnly => "watch_only",
+            Self::OlderHost => "older_host",
+            Self::NoHome => "no_home",
+            Self::Unconfirmed => "unconfirmed",
+        }
+    }
+
+    /// What is missing, and what mends it.
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Off => "the rule account-fraud is off",
+            Self::Observed => "the rule account-fraud only observes",
+            Self::WatchOnly => "the cluster is in watch-only mode",
+            Self::OlderHost => "not all hosts are upgraded",
+            Self::NoHome => {
+                "the home country is not known; run `palisade calls fraud --home-country COUNTRY`"
+            }
+            Self::Unconfirmed => "no answered domestic call has confirmed how the trunk writes numbers",
+        }
+    }
+}
 
 impl Compute {
     /// What the provider has chosen for a customer.
@@ -43,9 +90,48 @@ impl Compute {
         self.has(Feature::Tolls)
     }
 
-    /// The home that was set, or else the one that was learned.
-    pub fn home_country(&self, vps: &Vps) -> Option<Country> {
-        vps.profile.home_country().or_else(|| self.call_habits(vps.id)?.home)
+    /// Whether all hosts can read homes, formats and stops in the log.
+    pub fn keeps_toll_stops(&self) -> bool {
+        self.has(Feature::TollStops)
+    }
+
+    /// When a user has last found a server's stopped calls legitimate.
+    pub fn tolls_allowed_at(&self, vps: VpsId) -> Timestamp {
+        self.service_facts.get(&vps).map(|facts| facts.tolls_allowed_at).unwrap_or_default()
+    }
+
+    /// `None` if a burst of the server's calls would be stopped.
+    pub fn toll_gap(&self, vps: &Vps, settings: &Settings) -> Option<TollGap> {
+        let mode = self.fraud_mode(&vps.profile, settings);
+        let gaps = [
+            (mode == RuleMode::Off, TollGap::Off),
+            (mode == RuleMode::Observe, TollGap::Observed),
+            (settings.mode != EnforcementMode::Block, TollGap::WatchOnly),
+            (!self.keeps_toll_stops(), TollGap::OlderHost),
+            (self.home_country(vps).is_none(), TollGap::NoHome),
+            (self.confirmed_dialling(vps).is_none(), TollGap::Unconfirmed),
+        ];
+        gaps.into_iter().find_map(|(is_so, gap)| is_so.then_some(gap))
+    }
+
+    /// What the filter of a server's port needs in order to stop calls; nothing while it stops
+    /// none.
+    pub fn toll_options(&self, spec: &VpsSpec) -> Vec<VpsOption> {
+        if !spec.stops_tolls() {
+            return Vec::new();
+        }
+        let vps = self.servers().find(|vps| vps.profile.name == spec.name);
+        let home = spec.home_country().or_else(|| self.home_country(vps?));
+        let prefixes = vps.map_or_else(|| spec.trunk_prefixes().to_vec(), |vps| self.trunk_prefixes(vps));
+        let mut options = vec![
+            VpsOption::HomeOnly(spec.is_home_only()),
+            VpsOption::HomeCountry(HomeCountry(home)),
+            VpsOption::AlwaysCall(AlwaysCalled(self.always_called(spec))),
+            VpsOption::TrunkPrefixes(TrunkPrefixes(prefixes)),
+            VpsOption::TollStop(spec.toll_stop().cloned().unwrap_or_default()),
+        ];
+        options.retain(|option| !option.is_default());
+        options
     }
 
     /// The settings that fraud leads to at a server; `None`: it is only told.
@@ -66,9 +152,26 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &PartitionTollsSet) {
         self.tolls.insert(set.partition.clone(), set.clone());
-        let is_concerned =
-            |vps: &&Vps| vps.is_on && vps.profile.partition == set.partition && vps.profile.is_home_only();
-        for id in Vec::from_iter(self.servers().filter(is_concerned).map(|vps| vps.id)) {
+        self.renew_toll_filters(|vps| vps.profile.partition == set.partition);
+    }
+
+    pub(in crate::decide::compute) fn apply_tolls_allowed(&mut self, allowed: &TollsAllowed, at: Timestamp) {
+        let facts = self.service_facts.entry(allowed.subject.id).or_default();
+        facts.tolls_allowed_at = at;
+        let habits = facts.habits.get_or_insert_default();
+        habits.usual.retain(|usual| !allowed.tolls.contains(&usual.toll));
+        habits.usual.extend(allowed.tolls.iter().map(|toll| UsualToll { toll: *toll, at }));
+        habits.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
+        habits.usual.truncate(CallHabits::MAX_USUAL);
+        habits.usual.sort_by_key(|usual| usual.toll);
+        // A host takes habits over only if they are later than its own, whatever its clock says.
+        habits.at = at.max(habits.at.after(std::time::Duration::from_nanos(1)));
+    }
+
+    /// Has the hosts write the filters of these servers again, as far as they stop calls.
+    pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Vps) -> bool) {
+        let is_due = |vps: &&Vps| vps.is_on && vps.profile.stops_tolls() && is_concerned(vps);
+        for id in Vec::from_iter(self.servers().filter(is_due).map(|vps| vps.id)) {
             self.change_desired_state(id, |vps| vps.is_outdated = true);
         }
     }
@@ -93,18 +196,55 @@ impl Rules<'_> {
         Some(vec![VpsChanged { vps: id, before: vps.profile.clone(), after, is_live: false }.into()])
     }
 
+    /// A stop that only narrows is taken in any mode, and one that grows only without a gap.
+    pub(in crate::decide::compute) fn stop_burst(&self, id: VpsId, stop: TollStop) -> Option<Vec<Event>> {
+        let vps = self.server_of_reporter(id)?;
+        let before = vps.profile.toll_stop();
+        let narrows = before.is_some_and(|before| stop == TollStop { spared: None, ..before.clone() });
+        let is_new = before.map_or(self.compute.tolls_allowed_at(id), |before| before.since) < stop.since;
+        let is_open = vps.profile.trunks() == Trunks::On;
+        let gap = self.compute.toll_gap(vps, &self.model.settings);
+        // A restricted server needs no confirmation, and its filter learns the forms of the burst.
+        let may_stop = gap.is_none() || (gap == Some(TollGap::Unconfirmed) && vps.profile.is_home_only());
+        let grows = is_new && is_open && may_stop && !stop.burst.is_empty();
+        ((narrows || grows) && stop.is_sound() && before != Some(&stop)).then_some(())?;
+        let mut after = vps.profile.clone();
+        after.set(VpsOption::TollStop(stop));
+        Some(vec![VpsChanged { vps: id, before: vps.profile.clone(), after, is_live: false }.into()])
+    }
+
+    pub(in crate::decide::compute) fn allow_tolls(&self, id: VpsId) -> Decided {
+        let vps = self.vps(id, Privilege::VpsEdit)?;
+        let before = vps.profile.clone();
+        if !before.stops_tolls() {
+            let text = format!("no destination is stopped at {}", before.name);
+            return Err(Refused::Conflict("nothing_stopped", text));
+        }
+        let mut after = before.clone();
+        after.set(VpsOption::HomeOnly(false));
+        after.set(VpsOption::TollStop(TollStop::default()));
+        self.settle_tolls(vps, &mut after)?;
+        let tolls = before.toll_stop().map(|stop| stop.burst.clone()).unwrap_or_default();
+        Ok(vec![
+            TollsAllowed { subject: vps.subject(), tolls }.into(),
+            VpsChanged { vps: id, before, after, is_live: false }.into(),
+        ])
+    }
+
     /// Completes a change of a server. Under `enforce`, only the provider lets it call more.
     pub(super) fn settle_tolls(&self, vps: &Vps, after: &mut VpsSpec) -> Result<(), Refused> {
         let before = &vps.profile;
+        // The home goes into the settings, so that a copy in another cluster has the same one.
         if after.is_home_only() && after.home_country().is_none() {
-            let advice = "needs a home country, and none was learned yet; add one such as --home-country DE";
-            let home = self.compute.call_habits(vps.id).and_then(|habits| habits.home);
-            after.set(VpsOption::HomeCountry(HomeCountry(Some(
-                home.ok_or_else(|| Refused::invalid("trunks", "home", advice))?,
-            ))));
+            let advice = "needs a home country, and none is known; add one such as --home-country DE";
+            let (home, _) =
+                self.compute.inherited_home(vps).ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
+            after.set(VpsOption::HomeCountry(HomeCountry(Some(home))));
         }
         let home = self.compute.home_country(vps);
         let is_looser = (before.is_home_only() && !after.is_home_only())
+            || (before.toll_stop().is_some() && after.toll_stop().is_none())
+            || after.trunk_prefixes().iter().any(|new| !before.trunk_prefixes().contains(new))
             || after.always_call().iter().any(|new| !before.always_call().contains(new))
             || (after.home_country() != before.home_country()
                 && home.is_some()

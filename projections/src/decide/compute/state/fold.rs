@@ -240,6 +240,9 @@ impl Compute {
             ComputeEvent::TestCallSet(set) => self.apply_test_call_set(set, at),
             ComputeEvent::TestCallMade(made) => self.apply_test_call_made(made, at),
             ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),
+            ComputeEvent::DiallingLearned(learned) => self.apply_dialling(learned),
+            ComputeEvent::HomeCountrySet(set) => self.apply_home(set),
+            ComputeEvent::TollsAllowed(allowed) => self.apply_tolls_allowed(allowed, at),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkReachSet(set) => {
                 self.reaches.insert(set.name.to_ascii_lowercase(), set.reaches.clone());

@@ -84,6 +84,8 @@ struct Settings {
     description: Option<PartitionDescribed>,
     call_records: Option<CallRecordsSet>,
     tolls: Option<PartitionTollsSet>,
+    #[serde(default)]
+    home: Option<log_format::event::Country>,
     lists: PartitionLists,
     /// The networks that were offered to him, and those that his servers could reach.
     offered: Vec<String>,
@@ -300,6 +302,7 @@ impl Compute {
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
                 tolls: self.tolls.get(name).cloned(),
+                home: self.home_of(Some(name)),
                 lists: self.lists.by_partition.get(name).cloned().unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
                 open: open.map(|(network, _)| network.clone()).collect(),
@@ -387,7 +390,7 @@ impl Compute {
         let Some(customer) = all.find(|own| own.removed_at == event.removed_at) else { return };
         (customer.stage, customer.partition) = (CustomerStage::Returning, name.clone());
         let (owned, settings) = (customer.owned.clone(), std::mem::take(&mut customer.settings));
-        let Settings { quotas, limits, description, call_records, tolls, lists, offered, open, grants } =
+        let Settings { quotas, limits, description, call_records, tolls, home, lists, offered, open, grants } =
             settings;
         if let Some(grants) = grants {
             self.grant_again(name, grants);
@@ -401,6 +404,7 @@ impl Compute {
         self.call_records.extend(call_records.map(|own| (Some(name.clone()), own)));
         self.tolls
             .extend(tolls.map(|own| (name.clone(), PartitionTollsSet { partition: name.clone(), ..own })));
+        self.homes.extend(home.map(|country| (Some(name.clone()), country)));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.
         let is_providers = |key: &String| self.networks.get(key).is_some_and(|own| own.partition == SYSTEM);

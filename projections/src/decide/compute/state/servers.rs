@@ -41,5 +41,10 @@ pub(in crate::decide::compute) struct ServiceFacts {
     #[serde(default)]
     pub(in crate::decide::compute) habits: Option<log_format::event::CallHabits>,
     #[serde(default)]
+    pub(in crate::decide::compute) dialling: log_format::event::Dialling,
+    /// When a user has last found its stopped calls legitimate.
+    #[serde(default)]
+    pub(in crate::decide::compute) tolls_allowed_at: Timestamp,
+    #[serde(default)]
     pub(in crate::decide::compute) test_calls: TestCalls,
 }

@@ -20,6 +20,12 @@ pub(super) const ROWS: &[Row] = &[
         |scene| set(scene, VpsOption::Trunks(Trunks::On)),
     ),
     (
+        AlertKind::CallsStopped,
+        |scene| _ = super::super::tolls::stop_somalia(&mut scene.cluster),
+        |scene| _ = scene.cluster.grant(ComputeCommand::AllowTolls(scene.cluster.vps("pbx").id)),
+    ),
+    (AlertKind::NumbersUnreadable, |scene| count_unreadable(scene, 12), |scene| count_unreadable(scene, 0)),
+    (
         AlertKind::FilterObserved,
         |scene| set(scene, VpsOption::AddressFilter(AddressFilter::Observe)),
         |scene| set(scene, VpsOption::AddressFilter(AddressFilter::On)),
@@ -217,4 +223,11 @@ fn call_new_countries(scene: &mut Scene) {
         line: Text::default(),
     };
     scene.cluster.world.observe(1, CommandBody::Observe(noted.into()));
+}
+
+fn count_unreadable(scene: &mut Scene, unreadable: u32) {
+    let vps = scene.cluster.vps("pbx").clone();
+    let at = Timestamp::from_seconds(100 - u64::from(unreadable));
+    let dialling = Dialling { unreadable, is_burst: 0 < unreadable, at, ..Dialling::default() };
+    scene.cluster.report(vps.place.host, Report::Dialling(vps.id, Box::new(dialling)));
 }

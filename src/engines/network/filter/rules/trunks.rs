@@ -1,12 +1,13 @@
 //! The rules that keep a server from beginning SIP with others than its own phones, or from calling
 //! foreign and premium numbers. They know SIP by its first bytes, since a carrier's port varies.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use data_encoding::HEXLOWER;
 use ipnet::IpNet;
 
-use super::super::settings::{Card, TollPrefix};
+use super::super::settings::{Card, Settings, TollPrefix};
 
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
 pub(super) const TOLLS: &str = include_str!("../tolls.nft");
@@ -19,6 +20,12 @@ const NUMBER_AT: usize = 152;
 const REFUSAL: &[u8; 12] = b"SIP/2.0 480 ";
 /// The bytes of a URI by which the set `dialogs` knows it.
 const DIALOG_BYTES: usize = 16;
+/// The most bytes that the kernel compares at once.
+const COMPARED_BYTES: usize = 16;
+/// What follows the number in a URI.
+const NUMBER_ENDS: [&str; 3] = ["@", ";", " "];
+/// The lengths of the numbers that are refused. The host ends calls to longer ones.
+const NUMBER_LENGTHS: std::ops::RangeInclusive<usize> = numbering::MIN_DIGITS..=36;
 
 /// The requests that begin something. Over TCP, other protocols have the last four too.
 const METHODS: [&str; 6] = ["INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH "];
@@ -41,19 +48,13 @@ pub(super) fn declarations() -> String {
     TEMPLATE.replace("$FIRST_BYTES", &rules.join("\n"))
 }
 
-/// The same for a server that may call only at home.
-pub(super) fn toll_declarations(prefixes: &[TollPrefix], card: &Card) -> String {
-    let begins = |start: usize, text: &str| {
-        format!("@th,{start},{} 0x{}", 8 * text.len(), HEXLOWER.encode(text.as_bytes()))
-    };
+/// The same for a server to which some destinations are closed.
+pub(super) fn toll_declarations(settings: &Settings, card: &Card) -> String {
     let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
         let digits =
             (text.len()..text.len() + digits).map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
-        let verdict = if *is_toll { "goto $ID_refused" } else { "return" }.to_owned();
-        Vec::from_iter(
-            (!text.is_empty()).then(|| begins(NUMBER_AT, text)).into_iter().chain(digits).chain([verdict]),
-        )
-        .join(" ")
+        let verdict = if *is_toll { "goto $ID_ending" } else { "return" }.to_owned();
+        Vec::from_iter([begins(NUMBER_AT, text)].into_iter().chain(digits).chain([verdict])).join(" ")
     };
     let invites = INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
     let back = |own: &IpNet| match own.addr() {
@@ -64,8 +65,41 @@ pub(super) fn toll_declarations(prefixes: &[TollPrefix], card: &Card) -> String 
         .replace("$STATUS", &HEXLOWER.encode(REFUSAL))
         .replace("$CARD", &card.mac.to_string())
         .replace("$BACK", &Vec::from_iter(card.addresses.iter().map(back)).join("\n"))
-        .replace("$PREFIXES", &Vec::from_iter(prefixes.iter().map(rule)).join("\n"))
+        .replace("$PREFIXES", &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"))
+        .replace("$ENDINGS", &endings(&settings.emergency_numbers).join("\n"))
         .replace("$INVITES", &invites.join("\n"))
+}
+
+/// The tests for a text that begins at this bit of a datagram.
+fn begins(start: usize, text: &str) -> String {
+    let starts = (start..).step_by(8 * COMPARED_BYTES);
+    let test =
+        |(start, part): (usize, &[u8])| format!("@th,{start},{} 0x{}", 8 * part.len(), HEXLOWER.encode(part));
+    Vec::from_iter(starts.zip(text.as_bytes().chunks(COMPARED_BYTES)).map(test)).join(" ")
+}
+
+/// The rules that find a number's end, and refuse it unless an emergency number stands there.
+fn endings(emergency_numbers: &[String]) -> Vec<String> {
+    let any_of = |texts: Vec<&str>| {
+        Vec::from_iter(texts.iter().map(|text| format!("0x{}", HEXLOWER.encode(text.as_bytes())))).join(", ")
+    };
+    let ends = any_of(NUMBER_ENDS.to_vec());
+    let lengths = BTreeSet::from_iter(emergency_numbers.iter().map(String::len));
+    let mut rules = Vec::new();
+    for end in NUMBER_LENGTHS.map(|length| NUMBER_AT + 8 * length) {
+        for length in &lengths {
+            let numbers =
+                emergency_numbers.iter().map(String::as_str).filter(|number| number.len() == *length);
+            let bits = 8 * length;
+            rules.push(format!(
+                "@th,{end},8 {{ {ends} }} @th,{},{bits} {{ {} }} return",
+                end - bits,
+                any_of(numbers.collect())
+            ));
+        }
+        rules.push(format!("@th,{end},8 {{ {ends} }} goto $ID_refused"));
+    }
+    rules
 }
 
 /// The element of the set `dialogs` for a URI without its scheme.

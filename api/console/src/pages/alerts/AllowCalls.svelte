@@ -1,0 +1,34 @@
+<!-- Lifts what a burst of calls has stopped at the servers of these alerts. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import type { Alert } from '../../lib/dto';
+  import { visible } from '../../lib/text';
+  import { attempt } from '../../state/attempt';
+  import { refresh } from '../../state/polled.svelte';
+  import { questions } from '../../state/questions.svelte';
+  import { route } from '../../state/route.svelte';
+  import { may } from '../../state/session.svelte';
+  import Act from '../../components/Act.svelte';
+
+  /** `what`: their headline. */
+  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+
+  const say = words.alerts.allowCalls;
+  // The host names this command for as long as calls are stopped.
+  const stopped = $derived(alerts.filter(({ remedy }) => remedy.includes('palisade calls allow')));
+
+  async function allow(): Promise<void> {
+    const servers = stopped.map(({ subject }) => subject);
+    const about = what;
+    const items = servers.map(({ name }) => visible(name));
+    if (!(await questions.ask({ title: say.title, text: say.text, items, yes: say.allow }))) return;
+    for (const { id } of servers)
+      await attempt(about, () => api.write('POST', `/vps/${encodeURIComponent(id)}/allow-calls`));
+    await refresh();
+  }
+</script>
+
+{#if stopped.length > 0 && may('vps.edit') && route.at === null}
+  <Act kind="small" onclick={allow}>{say.allow}</Act>
+{/if}

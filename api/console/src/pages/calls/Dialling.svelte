@@ -1,0 +1,65 @@
+<!-- Whether toll fraud at one server would be stopped, and how its numbers are read. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Sending } from '../../state/sending.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Facts from '../../components/Facts.svelte';
+  import Field from '../../components/Field.svelte';
+  import Section from '../../components/Section.svelte';
+  import type { Vps } from '../compute/dto';
+  import { done, mayAct } from '../compute/writes';
+
+  const { vps }: { vps: Vps } = $props();
+
+  const say = words.calls.dialling;
+  const sending = new Sending();
+  const tolls = $derived(vps.tolls);
+  const source = $derived(tolls.home_source === null ? '' : ` (${say.sources[tolls.home_source]})`);
+  let form = $state<{ country: string; prefixes: string } | null>(null);
+
+  function edit(): void {
+    sending.problem = null;
+    const country = tolls.home_source === 'server' ? vps.home_country : null;
+    form = { country: country ?? '', prefixes: tolls.trunk_prefixes.join(', ') };
+  }
+
+  async function save({ country, prefixes }: NonNullable<typeof form>): Promise<void> {
+    await api.write('PATCH', `/vps/${vps.id}`, {
+      home_country: country.trim(),
+      trunk_prefixes: prefixes.split(/[\s,]+/).filter(Boolean),
+    });
+    form = null;
+    done(vps.name, words.compute.saved(vps.name));
+  }
+</script>
+
+<Section title={words.calls.tolls.title}>
+  {#snippet actions()}
+    {#if mayAct('vps.edit')}<Act kind="small" onclick={edit}>{say.change}</Act>{/if}
+  {/snippet}
+  <Facts
+    facts={[
+      [say.state, tolls.gap === null ? say.stopped : say.gaps[tolls.gap]],
+      [words.calls.home.title, vps.home_country === null ? null : vps.home_country + source],
+      [say.prefixes, [...tolls.trunk_prefixes, ...tolls.learned_prefixes].join(', ') || null],
+      [say.unreadable, tolls.unreadable_calls === 0 ? null : say.atLeast(tolls.unreadable_calls)],
+    ]}
+  />
+</Section>
+
+{#if form !== null}
+  {@const typed = form}
+  <DialogForm
+    title={say.change}
+    submit={words.compute.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => sending.run(() => save(typed))}
+    onclose={() => (form = null)}
+  >
+    <Field name="home_country" label={words.calls.home.title} hint={say.homeHint} {sending} bind:value={typed.country} />
+    <Field name="trunk_prefixes" label={say.prefixes} hint={say.prefixesHint} {sending} bind:value={typed.prefixes} />
+  </DialogForm>
+{/if}

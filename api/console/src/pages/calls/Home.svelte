@@ -1,0 +1,60 @@
+<!-- The home country of the cluster or of one customer. -->
+<script lang="ts">
+  import { words } from '../../words';
+  import * as api from '../../lib/api';
+  import { Polled } from '../../state/polled.svelte';
+  import { Sending } from '../../state/sending.svelte';
+  import Act from '../../components/Act.svelte';
+  import DialogForm from '../../components/DialogForm.svelte';
+  import Field from '../../components/Field.svelte';
+  import Loading from '../../components/Loading.svelte';
+  import Section from '../../components/Section.svelte';
+  import { done, mayAct } from '../compute/writes';
+  import type { Home } from './dto';
+
+  /** Without `partition`: the cluster. */
+  const { partition }: { partition?: string } = $props();
+
+  const say = words.calls.home;
+  const path = $derived(partition === undefined ? '/calls/home' : `/partitions/${partition}/home`);
+  const home = new Polled<Home>(() => path, { idleMs: 60_000 });
+  const sending = new Sending();
+  let form = $state<{ country: string } | null>(null);
+  $effect(() => home.follow());
+
+  function edit({ country }: Home): void {
+    sending.problem = null;
+    form = { country: country ?? '' };
+  }
+
+  async function save(country: string): Promise<void> {
+    await api.write('PUT', path, { country: country.trim() });
+    form = null;
+    done(say.title, words.calls.tolls.saved);
+  }
+</script>
+
+<Section title={say.title}>
+  {#snippet actions()}
+    {@const now = home.value}
+    {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
+        {say.change}
+      </Act>{/if}
+  {/snippet}
+  <Loading of={home} />
+  {#if home.value !== null}<p>{home.value.country === null ? say.none : say.is(home.value.country)}</p>{/if}
+</Section>
+
+{#if form !== null}
+  {@const typed = form}
+  <DialogForm
+    title={say.title}
+    submit={words.calls.retention.save}
+    busy={sending.busy}
+    problem={sending.message}
+    onsubmit={() => sending.run(() => save(typed.country))}
+    onclose={() => (form = null)}
+  >
+    <Field name="country" label={say.title} hint={say.hint} {sending} bind:value={typed.country} />
+  </DialogForm>
+{/if}

@@ -1,0 +1,124 @@
+//! What it takes to read a server's numbers: its home country, and the format of its trunks.
+
+use log_format::event::{
+    Country, Dialling, DiallingLearned, Event, HomeCountrySet, Privilege, TrunkPrefixes,
+};
+use log_format::ids::VpsId;
+
+use crate::decide::compute::rules::{Decided, Rules};
+use crate::decide::compute::state::{Compute, Vps};
+
+/// Where a server's home country comes from. The first that has one decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HomeSource {
+    /// Its own setting.
+    Server,
+    /// That of its customer.
+    Customer,
+    /// The number that it shows its carriers.
+    Learned,
+    /// That of the cluster.
+    Cluster,
+}
+
+impl HomeSource {
+    /// The name in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Server => "server",
+            Self::Customer => "customer",
+            Self::Learned => "learned",
+            Self::Cluster => "cluster",
+        }
+    }
+}
+
+impl Compute {
+    /// The home that was set for a customer, or with `None` for the cluster.
+    pub fn home_of(&self, partition: Option<&str>) -> Option<Country> {
+        self.homes.get(&partition.map(str::to_owned)).copied()
+    }
+
+    /// A server's home, and where that comes from.
+    pub fn home(&self, vps: &Vps) -> Option<(Country, HomeSource)> {
+        let set = vps.profile.home_country().map(|country| (country, HomeSource::Server));
+        set.or_else(|| self.inherited_home(vps))
+    }
+
+    /// The country in which a server's calls are domestic.
+    pub fn home_country(&self, vps: &Vps) -> Option<Country> {
+        self.home(vps).map(|(country, _)| country)
+    }
+
+    /// The home of a server that has no setting of its own.
+    pub(super) fn inherited_home(&self, vps: &Vps) -> Option<(Country, HomeSource)> {
+        let homes = [
+            (self.home_of(Some(&vps.profile.partition)), HomeSource::Customer),
+            (self.dialling(vps.id).and_then(|dialling| dialling.home), HomeSource::Learned),
+            (self.home_of(None), HomeSource::Cluster),
+        ];
+        homes.into_iter().find_map(|(country, source)| Some((country?, source)))
+    }
+
+    /// What its hosts have learned of a server's numbers.
+    pub fn dialling(&self, vps: VpsId) -> Option<&Dialling> {
+        self.service_facts.get(&vps).map(|facts| &facts.dialling)
+    }
+
+    /// The same, if domestic calls have confirmed it for the server's present home.
+    pub fn confirmed_dialling(&self, vps: &Vps) -> Option<&Dialling> {
+        let home = self.home_country(vps)?;
+        self.dialling(vps.id).filter(|dialling| dialling.confirmed_in == Some(home))
+    }
+
+    /// The prefixes of a server's trunks that were set or learned, sorted.
+    pub fn trunk_prefixes(&self, vps: &Vps) -> Vec<String> {
+        let learned = self.confirmed_dialling(vps).into_iter().flat_map(|dialling| &dialling.prefixes);
+        let mut all = Vec::from_iter(learned.chain(vps.profile.trunk_prefixes()).cloned());
+        all.retain(|prefix| !prefix.is_empty());
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    pub(in crate::decide::compute) fn apply_dialling(&mut self, learned: &DiallingLearned) {
+        let id = learned.subject.id;
+        let format = |compute: &Self| {
+            compute.vps(id).map(|vps| (compute.home_country(vps), compute.trunk_prefixes(vps)))
+        };
+        let before = format(self);
+        self.service_facts.entry(id).or_default().dialling = learned.dialling.clone();
+        if format(self) != before {
+            self.renew_toll_filters(|vps| vps.id == id);
+        }
+    }
+
+    pub(in crate::decide::compute) fn apply_home(&mut self, set: &HomeCountrySet) {
+        self.homes.remove(&set.partition);
+        self.homes.extend(set.country.map(|country| (set.partition.clone(), country)));
+        self.renew_toll_filters(|vps| {
+            set.partition.as_ref().is_none_or(|name| *name == vps.profile.partition)
+        });
+    }
+}
+
+impl Rules<'_> {
+    pub(in crate::decide::compute) fn record_dialling(
+        &self,
+        id: VpsId,
+        dialling: Dialling,
+    ) -> Option<Vec<Event>> {
+        let is_news = self.compute.dialling(id).is_none_or(|known| known.at < dialling.at);
+        let is_sound = TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
+        let vps = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
+        Some(vec![DiallingLearned { subject: vps.subject(), dialling }.into()])
+    }
+
+    pub(in crate::decide::compute) fn set_home(&self, set: HomeCountrySet) -> Decided {
+        self.rights.need(Privilege::SettingsEdit)?;
+        self.need_all_partitions()?;
+        set.partition.iter().try_for_each(|partition| self.check_partition(partition).map(drop))?;
+        let is_news = self.compute.home_of(set.partition.as_deref()) != set.country;
+        Ok(Vec::from_iter(is_news.then(|| set.into())))
+    }
+}

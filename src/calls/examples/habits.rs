@@ -1,0 +1,81 @@
+//! Measures what the judgement of toll fraud costs for a thousand telephone systems:
+//! `cargo run --release -p calls --example habits`.
+//!
+//! Each system begins a call every five minutes. It lasts two, and every third one is foreign.
+
+#![expect(clippy::disallowed_methods, clippy::print_stdout, reason = "it measures time, and prints it")]
+
+use std::time::{Duration, Instant};
+
+use calls::{Ledger, TollTerms, Tolls};
+use log_format::time::Timestamp;
+use sensors::signalling::{Hop, Signal, Transport};
+
+const SYSTEMS: u64 = 1_000;
+/// Time passes a minute at a step for so long, so that each system has the calls of a working day.
+const WARMING_SECONDS: u64 = 8 * 3_600;
+const MEASURED_SECONDS: u64 = 900;
+const START: Timestamp = Timestamp::from_seconds(1_800_000_000);
+
+#[derive(Default)]
+struct System {
+    ledger: Ledger,
+    tolls: Tolls,
+    terms: TollTerms,
+}
+
+impl System {
+    /// A request of the system, and its carrier's 200.
+    fn exchange(&mut self, method: &str, number: &str, now: Timestamp) {
+        let request = format!("{method} sip:{number}@b SIP/2.0");
+        for (start, is_sent) in [(request.as_str(), true), ("SIP/2.0 200 OK", false)] {
+            let text = format!(
+                "{start}\r\nFrom: <sip:+49305550100@a>;tag=1\r\nTo: <sip:{number}@b>\r\nCall-ID: {number}\r\nCSeq: 1 {method}\r\n\r\n"
+            );
+            let system = ([10, 0, 0, 1], 5060).into();
+            let peer = ([10, 0, 0, 2], 5060).into();
+            let hop = Hop { at: now, system, peer, is_sent, transport: Transport::Udp };
+            Signal::read(text.as_bytes(), hop).into_iter().for_each(|signal| self.ledger.take(signal));
+        }
+    }
+
+    fn telephone(&mut self, second: u64, now: Timestamp) {
+        let turn = second / 300;
+        let number = format!("{}{turn:04}", if turn.is_multiple_of(3) { "0090532555" } else { "040555" });
+        match second % 300 {
+            0 => self.exchange("INVITE", &number, now),
+            120 => self.exchange("BYE", &number, now),
+            _ => {}
+        }
+    }
+
+    /// As a host does it: with a copy of the terms from the log's state.
+    fn judge(&mut self, now: Timestamp) {
+        let terms = TollTerms { is_judged: true, may_stop: true, ..self.terms.clone() };
+        let news = self.tolls.step(&mut self.ledger, &terms, now);
+        news.habits.into_iter().for_each(|habits| self.terms.habits = habits);
+        news.dialling.into_iter().for_each(|dialling| self.terms.dialling = dialling);
+    }
+}
+
+fn main() {
+    let mut systems = Vec::from_iter((0..SYSTEMS).map(|_| System::default()));
+    let mut spent = Duration::ZERO;
+    for second in 0..WARMING_SECONDS + MEASURED_SECONDS {
+        let now = START.after(Duration::from_secs(second));
+        (0..).zip(&mut systems).for_each(|(place, system)| system.telephone(second + place, now));
+        if second < WARMING_SECONDS && !second.is_multiple_of(60) {
+            continue;
+        }
+        let began = Instant::now();
+        systems.iter_mut().for_each(|system| system.judge(now));
+        if WARMING_SECONDS <= second {
+            spent += began.elapsed();
+        }
+        systems.iter_mut().for_each(|system| drop(system.ledger.harvest(now)));
+    }
+    println!(
+        "{SYSTEMS} systems take {:.2} % of a core",
+        100.0 * spent.as_secs_f64() / MEASURED_SECONDS as f64
+    );
+}

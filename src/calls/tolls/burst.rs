@@ -1,0 +1,73 @@
+//! Chooses the destinations that a burst of calls closes, and those that it spares.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use log_format::event::{Toll, TollStop, TrunkPrefixes};
+use log_format::time::Timestamp;
+
+use super::habits::Habits;
+use super::{TollCall, TollTerms};
+
+/// The stop that these calls ask for; `None` if that of the log is enough. They are in their order.
+pub(super) fn wider_stop(
+    calls: &[&TollCall],
+    habits: &Habits,
+    terms: &TollTerms,
+    now: Timestamp,
+) -> Option<TollStop> {
+    let closed = numbering::Closed { is_home_only: false, ..terms.closed() };
+    let new = calls.iter().copied().filter(|call| habits.is_new(call.charge.toll));
+    let (stopped, passing): (Vec<_>, Vec<_>) = new.partition(|call| closed.has(call.charge.toll));
+    let mut stop = terms.stop.clone().unwrap_or_default();
+    let mut caught = stopped;
+    if let Some(span) = habits.excess_of_new(&Vec::from_iter(passing.iter().map(|call| call.charge)), now) {
+        let burst = burst_among(&passing, span, now);
+        let began = burst.iter().map(|call| call.charge.began).min()?;
+        let is_of_burst = |toll: &Toll| burst.iter().any(|call| call.charge.toll == *toll);
+        let answered =
+            passing.iter().filter(|call| call.charge.answered.is_some()).map(|call| call.charge.toll);
+        let earlier =
+            habits.called_before(began).chain(answered).chain(stop.spared.take().unwrap_or_default());
+        let spared =
+            BTreeSet::from_iter(earlier.filter(|toll| !is_of_burst(toll) && !stop.burst.contains(toll)));
+        stop.spared = Some(spared.into_iter().take(TollStop::MAX).collect());
+        caught.extend(burst);
+    }
+    for call in caught {
+        if stop.burst.len() < TollStop::MAX && !stop.burst.contains(&call.charge.toll) {
+            stop.burst.push(call.charge.toll);
+        }
+        let lead = call.costly.lead.as_ref().filter(|lead| !stop.leads.contains(lead));
+        let longer = Vec::from_iter(stop.leads.iter().chain(lead).cloned());
+        if TrunkPrefixes::are_sound(&longer) {
+            stop.leads = longer;
+        }
+    }
+    stop.burst.sort();
+    (!stop.burst.is_empty() && terms.stop.as_ref() != Some(&stop)).then_some(stop)
+}
+
+/// The calls that make the burst. An office may call its own partner just before a thief begins, or
+/// beside him, so these are only the calls from one address to the destinations that came last.
+fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Vec<&'a TollCall> {
+    let is_recent = |call: &&TollCall| call.charge.ended.is_none_or(|ended| now.since(ended) < span);
+    let recent = Vec::from_iter(calls.iter().copied().filter(is_recent));
+    let mut first_calls = BTreeMap::<Toll, Timestamp>::new();
+    let mut counts = BTreeMap::<Toll, usize>::new();
+    for call in calls {
+        first_calls.entry(call.charge.toll).or_insert(call.charge.began);
+    }
+    recent.iter().for_each(|call| *counts.entry(call.charge.toll).or_default() += 1);
+    let first_call = |call: &TollCall| first_calls.get(&call.charge.toll).copied();
+    let is_repeated = |call: &&&TollCall| counts.get(&call.charge.toll).is_some_and(|count| 1 < *count);
+    // A thief who takes another country for each call has no destination that comes again.
+    let repeated = recent.iter().filter(is_repeated).max_by_key(|call| first_call(call));
+    let Some(leading) = repeated.or(recent.last()) else { return Vec::new() };
+    let began = repeated.and_then(|call| first_call(call));
+    let is_of_thief = |call: &&TollCall| {
+        let is_from_there = call.origin.address.ip() == leading.origin.address.ip();
+        call.charge.toll == leading.charge.toll || (is_from_there && began <= first_call(call))
+    };
+    recent.iter().copied().filter(is_of_thief).collect()
+}

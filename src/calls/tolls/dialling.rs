@@ -1,0 +1,220 @@
+//! Learns from a system's answered calls how it writes numbers, and counts those that cannot be
+//! read.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use log_format::event::{Country, Dialling, TrunkPrefixes};
+use log_format::time::Timestamp;
+use numbering::{Plan, Reading, TrunkFormat, Written};
+
+use super::TollTerms;
+use super::habits::{DAY, HOUR};
+
+/// A prefix is learned once so many different numbers were answered behind it.
+const NUMBERS_OF_A_PREFIX: usize = 3;
+/// The most prefixes that wait for that, and the most carriers that are remembered.
+const MAX_GUESSES: usize = 64;
+const MAX_CARRIERS: usize = 64;
+/// The most unreadable numbers that are counted.
+const MAX_UNREADABLE: usize = 1_024;
+/// So many of them within an hour are a burst.
+const BURST: usize = 10;
+
+/// What a plan is made of.
+#[derive(Default, PartialEq)]
+struct Ingredients {
+    home: Option<Country>,
+    always: Vec<Country>,
+    set_prefixes: Vec<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Reader {
+    pub(super) known: Dialling,
+    /// Rises with each new plan.
+    pub(super) version: u32,
+    /// `None` while it is outdated.
+    plan: Option<Plan>,
+    ingredients: Ingredients,
+    /// The numbers behind each prefix that is only a guess yet.
+    guesses: BTreeMap<String, BTreeSet<String>>,
+    /// The carriers that have answered a domestic call, and so take numbers as the plan reads them.
+    carriers: BTreeSet<IpAddr>,
+    /// Those of the last day, the oldest first.
+    unreadable: VecDeque<(Timestamp, String)>,
+}
+
+impl Reader {
+    /// Takes over what the log says, and makes the plan again if that has changed it.
+    pub(super) fn follow(&mut self, terms: &TollTerms, now: Timestamp) {
+        if self.known.at < terms.dialling.at {
+            self.known.clone_from(&terms.dialling);
+            self.plan = None;
+        }
+        let home = terms.home.or(self.known.home).or(terms.cluster_home);
+        let made_of = &self.ingredients;
+        let is_same =
+            made_of.home == home && made_of.always == terms.always && made_of.set_prefixes == terms.prefixes;
+        if is_same && self.plan.is_some() {
+            return;
+        }
+        if made_of.home != home {
+            self.guesses.clear();
+            self.carriers.clear();
+        }
+        self.ingredients =
+            Ingredients { home, always: terms.always.clone(), set_prefixes: terms.prefixes.clone() };
+        let plan = Plan::new(home, &terms.always, self.format());
+        let count = self.unreadable.len();
+        self.unreadable.retain(|(_, number)| plan.read(number) == Reading::Unreadable);
+        if self.unreadable.len() < count && self.known.unreadable != 0 {
+            self.count_unreadable(now);
+        }
+        self.plan = Some(plan);
+        self.version += 1;
+    }
+
+    fn format(&self) -> TrunkFormat {
+        let is_confirmed = self.is_confirmed();
+        let learned = self.known.prefixes.iter().filter(|prefix| is_confirmed && !prefix.is_empty());
+        let prefixes = learned.chain(&self.ingredients.set_prefixes).cloned().collect();
+        TrunkFormat { prefixes, is_e164: is_confirmed && self.known.is_e164, is_confirmed }
+    }
+
+    pub(super) const fn has_home(&self) -> bool {
+        self.ingredients.home.is_some()
+    }
+
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.has_home() && self.known.confirmed_in == self.ingredients.home
+    }
+
+    pub(super) fn has_confirmed(&self, carrier: IpAddr) -> bool {
+        self.carriers.contains(&carrier)
+    }
+
+    /// `own_number` is the one that the system shows in this call.
+    pub(super) fn read(&self, dialled: &str, own_number: &str, carrier: IpAddr) -> Reading {
+        let reading = self.plan.as_ref().map_or(Reading::Unreadable, |plan| plan.read(dialled));
+        let Reading::Costly(costly) = &reading else { return reading };
+        let may_be_home = |country| !self.has_home() && numbering::may_be_at_home(own_number, country);
+        // Another carrier may want another prefix.
+        let may_have_prefix = costly.is_doubtful && !self.has_confirmed(carrier);
+        if may_have_prefix || costly.toll.country.is_some_and(may_be_home) {
+            Reading::Unreadable
+        } else {
+            reading
+        }
+    }
+
+    /// The first own number decides for good, so that a thief cannot move the home.
+    pub(super) fn learn_home(
+        &mut self,
+        own_numbers: [&str; 2],
+        dialled: &str,
+        terms: &TollTerms,
+        now: Timestamp,
+    ) {
+        if self.known.home.is_some() || self.is_confirmed() {
+            return;
+        }
+        if let Some(home) = own_numbers.into_iter().find_map(|number| numbering::home_of(number, dialled)) {
+            self.known.home = Some(home);
+            self.touch(now);
+            self.follow(terms, now);
+        }
+    }
+
+    /// Learns from a call that this carrier has answered.
+    pub(super) fn learn_format(&mut self, dialled: &str, carrier: IpAddr, terms: &TollTerms, now: Timestamp) {
+        let Some(written) = self.plan.as_ref().and_then(|plan| plan.examine(dialled).1) else { return };
+        let is_known = written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
+        if !is_known && !self.is_guess_confirmed(&written.prefix, dialled) {
+            return;
+        }
+        if self.carriers.len() < MAX_CARRIERS {
+            self.carriers.insert(carrier);
+        }
+        let before = self.known.clone();
+        self.confirm(written, now);
+        if self.known != before {
+            self.touch(now);
+            self.plan = None;
+            self.follow(terms, now);
+        }
+    }
+
+    fn is_guess_confirmed(&mut self, prefix: &str, dialled: &str) -> bool {
+        if MAX_GUESSES <= self.guesses.len() {
+            self.guesses.clear();
+        }
+        let numbers = self.guesses.entry(prefix.to_owned()).or_default();
+        numbers.insert(dialled.to_owned());
+        NUMBERS_OF_A_PREFIX <= numbers.len() && self.guesses.remove(prefix).is_some()
+    }
+
+    fn confirm(&mut self, Written { prefix, is_e164 }: Written, now: Timestamp) {
+        if !self.is_confirmed() {
+            self.known.confirmed_in = self.ingredients.home;
+            self.known.prefixes.clear();
+            self.known.is_e164 = false;
+        }
+        self.known.is_e164 |= is_e164;
+        let is_full = TrunkPrefixes::MAX <= self.known.prefixes.len();
+        // Each change is an entry of the log, so a system with ever new prefixes gets one an hour.
+        if self.known.prefixes.contains(&prefix) || (is_full && now.since(self.known.at) < HOUR) {
+            return;
+        }
+        if prefix.is_empty() {
+            // A thief who called before the office may have passed an exit code off as a prefix.
+            self.known.prefixes.retain(|earlier| !earlier.starts_with(['0', '+']));
+        }
+        if TrunkPrefixes::MAX <= self.known.prefixes.len() {
+            self.known.prefixes.remove(0);
+        }
+        self.known.prefixes.push(prefix);
+    }
+
+    /// The log hears of them whenever their count has doubled, and when they become a burst.
+    pub(super) fn add_unreadable(&mut self, dialled: &str, now: Timestamp) {
+        if MAX_UNREADABLE <= self.unreadable.len() {
+            self.unreadable.pop_front();
+        }
+        self.unreadable.push_back((now, dialled.to_owned()));
+        let has_doubled = 2 * self.known.unreadable as usize <= self.unreadable.len();
+        if has_doubled || (!self.known.is_burst && self.has_burst()) {
+            // A host that has just started has not seen the burst that the log knows.
+            let was_burst = self.known.is_burst;
+            self.count_unreadable(now);
+            self.known.is_burst |= was_burst;
+        }
+    }
+
+    /// Counts again after a day, so that a burst ends.
+    pub(super) fn forget_old(&mut self, now: Timestamp) {
+        while self.unreadable.front().is_some_and(|(at, _)| DAY <= now.since(*at)) {
+            self.unreadable.pop_front();
+        }
+        if self.known.unreadable != 0 && DAY <= now.since(self.known.at) {
+            self.count_unreadable(now);
+        }
+    }
+
+    fn count_unreadable(&mut self, now: Timestamp) {
+        self.known.unreadable = u32::try_from(self.unreadable.len()).unwrap_or(u32::MAX);
+        self.known.is_burst = self.has_burst();
+        self.touch(now);
+    }
+
+    fn has_burst(&self) -> bool {
+        let mut spans = self.unreadable.iter().zip(self.unreadable.iter().skip(BURST - 1));
+        spans.any(|((first, _), (last, _))| last.since(*first) < HOUR)
+    }
+
+    /// The log takes only what is later than its own, which another host's clock may have dated.
+    fn touch(&mut self, now: Timestamp) {
+        self.known.at = now.max(self.known.at.after(Duration::from_nanos(1)));
+    }
+}

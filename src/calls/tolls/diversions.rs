@@ -1,0 +1,35 @@
+//! The calls that a system has its carrier make, by a redirect or a transfer. They have no leg.
+
+use std::collections::VecDeque;
+
+use sensors::signalling::{Hop, Signal};
+
+/// The most that wait to be judged, and the most that are remembered to tell a retransmission.
+const MAX_DIVERSIONS: usize = 256;
+
+#[derive(Default)]
+pub(crate) struct Diversions {
+    /// Each with its number.
+    waiting: Vec<(Hop, String)>,
+    /// The Call-ID and the CSeq of the last ones.
+    seen: VecDeque<(String, u32)>,
+}
+
+impl Diversions {
+    pub(crate) fn take(&mut self, signal: &Signal) {
+        let transaction = (signal.call_id.clone(), signal.cseq);
+        if self.seen.contains(&transaction) {
+            return;
+        }
+        if MAX_DIVERSIONS <= self.seen.len() {
+            self.seen.pop_front();
+        }
+        self.seen.push_back(transaction);
+        self.waiting.extend(signal.diverted_to.iter().map(|number| (signal.hop, number.clone())));
+        self.waiting.truncate(MAX_DIVERSIONS);
+    }
+
+    pub(super) fn drain(&mut self) -> Vec<(Hop, String)> {
+        std::mem::take(&mut self.waiting)
+    }
+}

@@ -1,0 +1,109 @@
+//! Tells the log of a fraud, and of what becomes of it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use log_format::event::{AttackKind, NoteKind, NoteObserved, Rule, Text, Toll};
+use log_format::time::Timestamp;
+
+use super::habits::{DAY, Excess, HOUR};
+use super::{Origin, TollCall, TollTerms, Tolls};
+
+/// The first and the longest pause between two notes about one fraud.
+const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
+const GOING_ON: &str = "some are in progress";
+
+/// A fraud that the log was told of.
+pub(super) struct Told {
+    excess: Excess,
+    /// From when its calls count.
+    since: Timestamp,
+    pub(super) at: Timestamp,
+    pause: Duration,
+    /// The calls, and what was said of those in progress.
+    said: (usize, &'static str),
+}
+
+impl Tolls {
+    /// The note that begins a fraud, or says what has become of it.
+    pub(super) fn tell(&mut self, terms: &TollTerms, now: Timestamp) -> Option<NoteObserved> {
+        let is_stuck = self.calls.values().any(|call| self.is_to_end(call, terms) && call.cannot_be_ended());
+        if self.told.is_none() {
+            let excess = self.excess.or(is_stuck.then_some(Excess::InAll))?;
+            let since = now.before(if excess == Excess::InAll { HOUR } else { DAY });
+            self.told =
+                Some(Told { excess, since, at: Timestamp::ZERO, pause: Duration::ZERO, said: (0, "") });
+        }
+        let told = self.told.as_ref()?;
+        let counts = |call: &&TollCall| {
+            let is_recent = told.since <= call.charge.began || call.charge.ended.is_none();
+            let is_new = self.habits.is_new(call.charge.toll);
+            self.is_to_end(call, terms) || (is_recent && (told.excess == Excess::InAll || is_new))
+        };
+        let calls = Vec::from_iter(self.calls.values().filter(counts));
+        let is_any_open = calls.iter().any(|call| call.charge.ended.is_none());
+        let state = if is_stuck {
+            "some are in progress, and could not be ended"
+        } else if calls.iter().any(|call| self.is_to_end(call, terms)) {
+            "those in progress are being ended"
+        } else if is_any_open {
+            GOING_ON
+        } else if calls.iter().any(|call| call.ending.is_none()) {
+            "the carrier makes them after a redirect or a transfer, so they cannot be seen or ended here"
+        } else {
+            "none is in progress"
+        };
+        let is_news = told.said.1 != state || told.said.0 < calls.len();
+        let is_reminder_due = self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(told.at);
+        let is_due = told.pause <= now.since(told.at) && (is_news || is_reminder_due);
+        // What a stop achieves is told quickly again.
+        let is_stop_new = terms.closed().has_any() && told.said.1 == GOING_ON && state != GOING_ON;
+        if !is_due && !is_stop_new {
+            return None;
+        }
+        let pause =
+            if is_stop_new { NOTE_PAUSES[0] } else { (2 * told.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1]) };
+        let note = note(&calls, state, now);
+        self.told = Some(Told { at: now, pause, said: (calls.len(), state), ..*told });
+        note
+    }
+}
+
+/// The commonest ones first.
+fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
+    let mut counts = BTreeMap::<T, usize>::new();
+    all.for_each(|one| *counts.entry(one).or_default() += 1);
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    counts.into_iter().map(|(one, _)| one).collect()
+}
+
+/// It has no dialled number, since it enters the log.
+fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
+    let tolls = ranked(calls.iter().map(|call| call.charge.toll));
+    let names = Toll::in_words(&tolls);
+    let minutes = calls.iter().map(|call| call.charge.seconds(DAY, now)).sum::<u64>().div_ceil(60);
+    let plural = |count: u64| if count == 1 { "" } else { "s" };
+    let count = calls.len() as u64;
+    let system = calls.first()?.hop.system;
+    let line =
+        format!("{count} call{} with {minutes} minute{} to {names}; {state}", plural(count), plural(minutes));
+    let commonest =
+        *ranked(calls.iter().map(|call| (&call.origin.account, call.origin.address.ip()))).first()?;
+    let Origin { address, account, user_agent } =
+        &calls.iter().rfind(|call| (&call.origin.account, call.origin.address.ip()) == commonest)?.origin;
+    Some(NoteObserved {
+        kind: NoteKind::RuleObserved,
+        source: address.ip(),
+        source_port: address.port(),
+        victim: system.ip(),
+        victim_port: system.port(),
+        attack: AttackKind::Invite,
+        rule: Some(Rule::AccountFraud),
+        account: Text::new(account.as_bytes()),
+        user_agent: Text::new(user_agent.as_bytes()),
+        count: u32::try_from(count).unwrap_or(u32::MAX),
+        line: Text::new(line.as_bytes()),
+    })
+}

@@ -1,0 +1,71 @@
+//! Gives a new cluster its home country, and proposes that of the host's time zone.
+
+#![expect(clippy::disallowed_methods, reason = "a shell: it reads the table of time zones")]
+
+use api_types::compute::{Home, PutHome};
+use log_format::event::Country;
+
+use super::arguments::Given;
+use super::dialogue::Dialogue;
+use super::{Outcome, answers};
+use crate::ask::{get, send};
+use crate::{Failure, Host};
+
+/// The table of tzdata that names one country for each zone.
+const ZONES: &str = "/usr/share/zoneinfo/zone.tab";
+
+/// Without the option, only a cluster that is being made is asked, and only if there is a proposal.
+pub(super) fn take(
+    given: &Given,
+    dialogue: Dialogue,
+    is_new: bool,
+    host: &Host,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
+    let of_zone = || country_of(&engines::host_time_zone()?, &std::fs::read_to_string(ZONES).ok()?);
+    let proposal = is_new.then(of_zone).flatten().map(|country| country.to_string());
+    let Some(usual) = given.home_country.as_ref().or(proposal.as_ref()) else { return Ok(()) };
+    if let Some(country) = get::<Home>(host, "/calls/home")?.country {
+        return super::first_host::kept(
+            &given.home_country,
+            &format!("its home country {country}"),
+            "calls fraud",
+        );
+    }
+    // A script for 0.1.0 does not expect this question.
+    let dialogue = if dialogue == Dialogue::Piped { Dialogue::Silent } else { dialogue };
+    let option = ("--home-country", &given.home_country);
+    let question = "Country in which calls are domestic, against toll fraud";
+    let Some(country) = dialogue.answer(option, question, usual, answers::optional(country))? else {
+        return Ok(());
+    };
+    send::<Home>(host, "PUT", "/calls/home", &PutHome { country: country.to_string() })?;
+    outcome.changed(format!("set the cluster's home country to {country}"));
+    Ok(())
+}
+
+/// Refuses an answer that is no country with telephone numbers.
+pub(super) fn country(answer: &str) -> Result<Country, String> {
+    let country = Country::read(&answer.to_ascii_uppercase()).filter(|country| numbering::has_plan(*country));
+    country.ok_or_else(|| format!("'{answer}' is no country; use a code such as DE, GB or US"))
+}
+
+fn country_of(zone: &str, table: &str) -> Option<Country> {
+    let row = table.lines().find(|row| !row.starts_with('#') && row.split('\t').nth(2) == Some(zone))?;
+    country(row.split('\t').next()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_zone_proposes_its_country_if_that_has_telephone_numbers() {
+        let table =
+            "#code\tcoordinates\tTZ\nAQ\t-7750+16636\tAntarctica/McMurdo\nNO\t+5955+01045\tEurope/Oslo\n";
+        let proposals =
+            ["Europe/Oslo", "Antarctica/McMurdo", "Etc/UTC", "TZ"].map(|zone| country_of(zone, table));
+        assert_eq!(proposals, [Country::read("NO"), None, None, None]);
+        assert!(country("UK").unwrap_err().contains("'UK'"));
+    }
+}

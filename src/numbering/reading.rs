@@ -1,0 +1,209 @@
+//! Decides what a dialled number is. Whatever can be a valid number at home is one.
+
+use log_format::event::TrunkPrefixes;
+
+use crate::region::{Region, SPLIT_CODES};
+use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, plain};
+use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
+
+/// So many digits after the calling code show a premium rate, or a country of [`SPLIT_CODES`].
+const DECIDING_DIGITS: usize = 4;
+
+/// A number, and how many characters stand before it.
+type Placed = (usize, Number);
+
+impl Plan {
+    /// What a number is.
+    pub fn read(&self, dialled: &str) -> Reading {
+        self.examine(dialled).0
+    }
+
+    /// The same, and how the number is written if it is a valid one at home. A prefix that the
+    /// plan does not have yet is only a guess.
+    pub fn examine(&self, dialled: &str) -> (Reading, Option<Written>) {
+        let text = plain(dialled);
+        let starts = self.starts_in(&text);
+        let behind = |start: usize| self.numbers_at(&text, start);
+        let known = Vec::from_iter(starts.iter().flat_map(|start| behind(*start)));
+        if let Some(found) = known.iter().find(|(_, number)| self.is_domestic(number)) {
+            return (Reading::AtHome, written(&text, found));
+        }
+        let start = starts.first().copied().unwrap_or_default();
+        let rest = text.get(start..).unwrap_or_default();
+        if rest.bytes().filter(u8::is_ascii_digit).count() < MIN_DIGITS {
+            return (Reading::AtHome, None);
+        }
+        let later = Vec::from_iter((1..=TrunkPrefixes::MAX_LENGTH).filter(|at| start < *at).flat_map(behind));
+        let first = Vec::from_iter(known.into_iter().filter(|(at, _)| *at == start));
+        let foreign = self.likeliest(&text, &first, &later);
+        let may_be_prefixed = |found: &&Placed| self.may_be_prefixed(&text, found, foreign);
+        let guesses = Vec::from_iter(later.iter().filter(may_be_prefixed));
+        let guess = guesses.iter().find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
+        match foreign.filter(|_| guess.is_none()) {
+            Some(found) => (self.judge(&text, found, guesses.is_empty()), None),
+            None => {
+                let is_local = self.home.is_some() && is_local(rest, &first);
+                let reading = if is_local { Reading::AtHome } else { Reading::Unreadable };
+                (reading, guess.and_then(|guess| written(&text, guess)))
+            }
+        }
+    }
+
+    /// Where the number may begin: behind each known prefix, the longest first, and at the start.
+    fn starts_in(&self, text: &str) -> Vec<usize> {
+        let fitting = self.format.prefixes.iter().filter(|prefix| text.starts_with(prefix.as_str()));
+        let mut starts = Vec::from_iter(fitting.map(String::len).chain([0]));
+        starts.sort_by_key(|start| std::cmp::Reverse(*start));
+        starts.dedup();
+        starts
+    }
+
+    fn numbers_at(&self, text: &str, start: usize) -> Vec<Placed> {
+        let numbers = self.numbers_in(text.get(start..).unwrap_or_default());
+        numbers.into_iter().map(|number| (start, number)).collect()
+    }
+
+    /// Whether it is a valid number at home, and has no premium rate.
+    fn is_domestic(&self, number: &Number) -> bool {
+        self.home_regions().any(|region| {
+            region.code() == number.region.code() && region.ordinary().matches(&number.national)
+        })
+    }
+
+    /// The number that a text is if it is no domestic one. `first` are the numbers at its start,
+    /// and `later` those behind a service code, an outside line or the choice of a carrier.
+    fn likeliest<'a>(&self, text: &str, first: &'a [Placed], later: &'a [Placed]) -> Option<&'a Placed> {
+        let has_sign_before = |at: usize| text.get(..at).is_some_and(|lead| !is_digits(lead));
+        // Any digits have some number at their end, so something must show where this one begins.
+        let is_marked = |(at, number): &&Placed| {
+            let follows_code = has_sign_before(*at) && number.spelling != Spelling::E164;
+            let follows_sign = text.get(..*at).is_some_and(|lead| lead.ends_with(['*', '#']));
+            let is_abroad = number.exit_length().is_some() && MIN_DIGITS <= number.national.len();
+            !self.is_domestic(number)
+                && (is_abroad || follows_sign || (follows_code && self.is_whole(number)))
+        };
+        let is_assigned = |(_, number): &&Placed| number.is_assigned();
+        let is_plausible = |(_, number): &&Placed| self.is_plausible(number);
+        (first.iter().find(is_assigned))
+            .or_else(|| first.iter().filter(is_plausible).find(|(_, number)| number.has_possible_length()))
+            .or_else(|| later.iter().filter(is_marked).find(is_assigned))
+            .or_else(|| first.iter().find(is_plausible))
+            .or_else(|| {
+                let mut marked = later.iter().filter(is_marked).filter(is_plausible);
+                marked.find(|(_, number)| number.has_possible_length())
+            })
+    }
+
+    /// Whether a number that no plan lists may lead somewhere all the same.
+    fn is_plausible(&self, number: &Number) -> bool {
+        let digits = number.region.code().to_string().len() + number.national.len();
+        match number.spelling {
+            Spelling::International(_) => UNASSIGNED_DIGITS <= digits,
+            Spelling::E164 => self.format.is_e164 && number.has_possible_length(),
+            Spelling::National | Spelling::Bare => !self.is_free(number.region) && self.is_whole(number),
+        }
+    }
+
+    /// Whether a number of the home's calling code has its area code, and is written as usual.
+    fn is_whole(&self, number: &Number) -> bool {
+        self.home.is_some_and(|home| {
+            let is_usual = number.spelling != Spelling::Bare || home.is_bare_usual();
+            is_usual && home.usual_length() <= number.national.len() && number.has_possible_length()
+        })
+    }
+
+    /// Whether this may be a domestic number behind a prefix that is not known yet.
+    fn may_be_prefixed(&self, text: &str, (at, number): &Placed, foreign: Option<&Placed>) -> bool {
+        let is_foreign_after_all =
+            foreign.is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
+        // Carriers ignore digits after a whole number, so a thief may add a domestic one to his
+        // own.
+        let follows_whole_number = || {
+            let mut heads =
+                (E164_DIGITS..=*at).flat_map(|end| self.numbers_in(text.get(..end).unwrap_or_default()));
+            heads.any(|head| head.exit_length().is_some() && head.is_assigned())
+        };
+        !is_foreign_after_all && self.is_domestic(number) && self.is_whole(number) && !follows_whole_number()
+    }
+
+    /// Whether such a guess is likelier than the foreign number.
+    fn outweighs(&self, (guess_at, guess): &Placed, placed @ (at, foreign): &Placed) -> bool {
+        let is_confirmed = self.format.is_confirmed;
+        if foreign.is_assigned() {
+            let has_code = matches!(guess.spelling, Spelling::International(_) | Spelling::E164);
+            return if *at == 0 { foreign.exit_length().is_none() && !is_confirmed } else { has_code };
+        }
+        let is_weak = is_in_exit(*guess_at, placed)
+            || (guess.spelling == Spelling::Bare && foreign.has_possible_length());
+        !(is_confirmed && is_weak)
+    }
+
+    fn judge(&self, text: &str, (at, number): &Placed, has_no_other_reading: bool) -> Reading {
+        let is_premium = number.is_premium();
+        if self.is_free(number.region) && !is_premium {
+            return Reading::AtHome;
+        }
+        let emergency = self.emergency.iter().find(|emergency| text.ends_with(**emergency));
+        let is_added_to_whole = |emergency: &&str| {
+            let national = number.national.strip_suffix(emergency).unwrap_or_default().to_owned();
+            Number { national, ..number.clone() }.is_assigned()
+        };
+        if emergency.is_some_and(|emergency| !number.is_assigned() && !is_added_to_whole(emergency)) {
+            return Reading::Unreadable;
+        }
+        let is_split = SPLIT_CODES.contains(&number.region.code());
+        let needs_digits = is_premium || is_split || number.exit_length().is_none();
+        let lead = text.get(..*at).unwrap_or_default().to_owned();
+        Reading::Costly(Costly {
+            toll: number.region.toll(is_premium),
+            rest: number.national.len().saturating_sub(if needs_digits { DECIDING_DIGITS } else { 0 }),
+            lead: Some(lead).filter(|lead| !lead.is_empty() && !self.format.prefixes.contains(lead)),
+            is_certain: has_no_other_reading && number.has_possible_length(),
+            is_doubtful: !has_no_other_reading && !number.is_assigned(),
+            may_be_emergency: emergency.is_some(),
+        })
+    }
+
+    /// The home, and the regions that share its calling code and its rates.
+    pub(crate) fn home_regions(&self) -> impl Iterator<Item = &'static Region> {
+        let sharing = self.home.into_iter().flat_map(|home| Region::with_code(home.code()));
+        let others = sharing.filter(|region| self.home.is_some_and(|home| has_rates_of(home, region)));
+        // The home comes first, so that the patterns of the others are seldom needed.
+        self.home.into_iter().chain(others)
+    }
+
+    pub(crate) fn is_free(&self, region: &Region) -> bool {
+        self.free.iter().any(|free| has_rates_of(free, region))
+    }
+}
+
+fn has_rates_of(one: &Region, other: &Region) -> bool {
+    /// These call one another at domestic rates.
+    const NORTH_AMERICA: [&str; 3] = ["US", "CA", "PR"];
+    let is_american = |region: &Region| NORTH_AMERICA.contains(&region.data.id());
+    let is_alike = one.country == other.country || (is_american(one) && is_american(other));
+    one.code() == other.code() && (is_alike || !SPLIT_CODES.contains(&one.code()))
+}
+
+/// Whether a number would begin within the exit code of another, whose second zero looks like a
+/// national prefix.
+fn is_in_exit(at: usize, (start, foreign): &Placed) -> bool {
+    (*start..=start + foreign.exit_length().unwrap_or_default()).contains(&at)
+}
+
+/// Whether digits that no plan lists are a number without its area code, or one of a new range.
+fn is_local(text: &str, numbers: &[Placed]) -> bool {
+    let is_in_new_range = |(_, number): &Placed| {
+        let is_national = matches!(number.spelling, Spelling::National | Spelling::Bare);
+        let is_usual = number.spelling != Spelling::Bare || number.region.is_bare_usual();
+        let has_usual_length = number.national.len() == number.region.usual_length();
+        is_national && is_usual && has_usual_length
+    };
+    (is_digits(text) && text.len() < E164_DIGITS) || numbers.iter().any(is_in_new_range)
+}
+
+fn written(text: &str, (at, number): &Placed) -> Option<Written> {
+    let prefix = text.get(..*at)?.to_owned();
+    let is_sound = TrunkPrefixes::are_sound(std::slice::from_ref(&prefix));
+    is_sound.then_some(Written { prefix, is_e164: number.spelling == Spelling::E164 })
+}

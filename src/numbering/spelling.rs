@@ -1,0 +1,140 @@
+//! The ways in which some digits can be a telephone number, without anything before it.
+
+use crate::region::{MAX_EXIT, NANP, Region};
+use crate::{MIN_DIGITS, Plan};
+
+/// SIP carriers take this exit code in all countries.
+pub(crate) const COMMON_EXIT: &str = "00";
+/// That of North America. Elsewhere it also begins area codes.
+pub(crate) const AMERICAN_EXIT: &str = "011";
+/// A number without an exit code may be one of E.164 from so many digits.
+pub(crate) const E164_DIGITS: usize = 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Spelling {
+    /// A plus or an exit code of so many characters, and the calling code.
+    International(usize),
+    /// Only the calling code.
+    E164,
+    /// The national prefix, such as 0.
+    National,
+    /// Nothing.
+    Bare,
+}
+
+#[derive(Clone)]
+pub(crate) struct Number {
+    pub(crate) region: &'static Region,
+    pub(crate) national: String,
+    /// What stands before the national number.
+    pub(crate) spelling: Spelling,
+}
+
+impl Number {
+    /// The number need not be assigned: thieves favour ranges that no plan lists.
+    pub(crate) fn with_code(digits: &str, spelling: Spelling) -> Option<Self> {
+        (!digits.starts_with('0') && is_digits(digits)).then_some(())?;
+        (1..=3).find_map(|length| {
+            let (code, national) = digits.split_at_checked(length)?;
+            Self::new(code.parse().ok()?, national, spelling)
+        })
+    }
+
+    fn new(code: u16, national: &str, spelling: Spelling) -> Option<Self> {
+        Some(Self { region: Region::of_number(code, national)?, national: national.to_owned(), spelling })
+    }
+
+    fn sharing_regions(&self) -> impl Iterator<Item = &'static Region> {
+        Region::with_code(self.region.code()).iter()
+    }
+
+    /// A number of both kinds is an ordinary one.
+    pub(crate) fn is_premium(&self) -> bool {
+        let premium = self.region.premium();
+        premium.matches(&self.national) && !self.region.ordinary().matches(&self.national)
+    }
+
+    pub(crate) fn is_assigned(&self) -> bool {
+        self.sharing_regions().any(|region| region.ordinary().matches(&self.national)) || self.is_premium()
+    }
+
+    pub(crate) fn has_possible_length(&self) -> bool {
+        self.region.has_length(self.national.len())
+    }
+
+    pub(crate) fn exit_length(&self) -> Option<usize> {
+        if let Spelling::International(length) = self.spelling { Some(length) } else { None }
+    }
+}
+
+impl Plan {
+    /// The numbers that a text may be, the likeliest first.
+    pub(crate) fn numbers_in(&self, text: &str) -> Vec<Number> {
+        if let Some(digits) = text.strip_prefix('+') {
+            return Vec::from_iter(Number::with_code(digits, Spelling::International(1)));
+        }
+        if text.len() < MIN_DIGITS || !is_digits(text) {
+            return Vec::new();
+        }
+        let mut all = Vec::from_iter(self.behind_exits(text));
+        let Some(home) = self.home else { return all };
+        let at_home = |national: &str, spelling| Number::new(home.code(), national, spelling);
+        let national = without_national_prefix(home, text);
+        all.extend(national.iter().filter_map(|digits| at_home(digits, Spelling::National)));
+        let is_own_code = text.starts_with(&home.code().to_string());
+        let e164 =
+            Number::with_code(text, Spelling::E164).filter(|_| is_own_code || E164_DIGITS <= text.len());
+        let bare = at_home(text, Spelling::Bare).filter(|_| self.takes_bare_numbers());
+        let both = if home.is_bare_usual() { [bare, e164] } else { [e164, bare] };
+        all.extend(both.into_iter().flatten());
+        all
+    }
+
+    /// Nobody leaves out a national prefix that is needed, on a trunk that expects a calling code.
+    pub(crate) fn takes_bare_numbers(&self) -> bool {
+        !self.format.is_e164 || self.home.is_some_and(Region::is_bare_usual)
+    }
+
+    fn behind_exits(&self, digits: &str) -> impl Iterator<Item = Number> {
+        let is_own = |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
+        (1..=MAX_EXIT).rev().filter_map(move |length| {
+            let (exit, rest) = digits.split_at_checked(length)?;
+            let is_exit = exit == COMMON_EXIT || is_own(exit);
+            (is_exit || exit == AMERICAN_EXIT).then_some(())?;
+            Number::with_code(rest, Spelling::International(length))
+                .filter(|number| is_exit || number.is_assigned())
+        })
+    }
+}
+
+/// The national number, as far as the digits have a prefix or the choice of a carrier before it.
+fn without_national_prefix(home: &Region, digits: &str) -> Vec<String> {
+    let plain = home.data.national_prefix().and_then(|prefix| digits.strip_prefix(prefix));
+    // The crate's patterns are slow, and in North America they only complete local numbers.
+    let pattern = home.data.national_prefix_for_parsing().filter(|_| home.code() != NANP);
+    let parsed = pattern.and_then(|pattern| pattern.captures(digits)).and_then(|groups| {
+        let whole = groups.get(0).filter(|whole| whole.start() == 0 && !whole.as_str().is_empty())?;
+        let has_last_group = groups.iter().last().flatten().is_some();
+        let mut national = String::new();
+        if let Some(rule) = home.data.national_prefix_transform_rule().filter(|_| has_last_group) {
+            groups.expand(rule, &mut national);
+        }
+        Some(national + digits.get(whole.end()..)?)
+    });
+    plain.map(str::to_owned).into_iter().chain(parsed).collect()
+}
+
+pub(crate) fn is_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The user of a URI without its escapes, its visual separators, and a last `#`.
+pub(crate) fn plain(dialled: &str) -> String {
+    const ESCAPES: [(&str, &str); 4] = [("%2B", "+"), ("%23", "#"), ("%2A", "*"), ("%20", "")];
+    let mut text = dialled.to_ascii_uppercase();
+    if text.contains('%') {
+        text = ESCAPES.iter().fold(text, |text, (escape, sign)| text.replace(escape, sign));
+    }
+    text.retain(|sign| !"-.() ".contains(sign));
+    text.trim_end_matches('#').to_owned()
+}
