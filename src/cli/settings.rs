@@ -433,6 +433,9 @@ mod tests {
         assert_eq!(preset("x"), Err("choose standard or sipprot-compat".to_owned()));
         assert_eq!(rule("toll-fraud"), Ok(Rule::TollFraud));
         assert!(rule("R1").unwrap_err().contains("bad-registrations"));
-        assert_eq!(mode("on"), Err("choose off, observe or enforce".to_owned()));
+        assert_eq!(
+            mode("on"),
+            Err("choose off, observe or enforce; account-fraud also has stop-new".to_owned())
+        );
     }
 }

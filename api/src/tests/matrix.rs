@@ -139,7 +139,6 @@ fn refusal(route: &Route, role: char, partition: &str, via: Via) -> Option<u16> 
     let is_about_all = path.contains("/holdings")
         || path.starts_with("/removed-partitions/")
         || (route.method == Method::PUT && ["/acme", "/partitions/{partition}/tolls"].contains(&path))
-        || (route.method == Method::PUT && path.ends_with("/home"))
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")

@@ -303,7 +303,7 @@ fn settings() -> SettingsChanged {
 
 fn rule_modes() -> SettingsChanged {
     let mode = |(rule, mode)| SettingChange::RuleMode { rule, mode };
-    let changes = Rule::ALL.into_iter().zip(RuleMode::ALL).map(mode).collect();
+    let changes = Rule::ALL.into_iter().zip(RuleMode::COMMON).map(mode).collect();
     SettingsChanged { by: administrator(), changes }
 }
 
