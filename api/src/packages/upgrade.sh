@@ -26,7 +26,8 @@ when_unlocked() {
     while :; do
         "$@" 2>"$folder/errors"
         code=$?
-        [ "$code" != 0 ] && grep -q '^E: Could not get lock' "$folder/errors" || break
+        [ "$code" != 0 ] || break
+        grep -q '^E: Could not get lock' "$folder/errors" || break
         [ "$(($(date +%s) + 3))" -lt "$wait_ends" ] || break
         [ -n "$has_waited" ] || echo 'Waiting for another program that has locked apt.'
         has_waited=yes

@@ -37,7 +37,8 @@ export const batches: Words['batches'] = {
       'Jeder Server wartet auf einen Moment ohne Gespräch, erhält einen Snapshot und führt den Befehl aus. Schlägt der nach einer Änderung fehl oder arbeitet der Server danach nicht mehr, wird er zurückgesetzt, und die übrigen bleiben unverändert. Der erste Server wird allein aktualisiert.',
   },
   packages: 'Pakete mit apt aktualisieren',
-  packagesHint: 'Geänderte Konfigurationsdateien bleiben erhalten. Ohne diese Auswahl läuft Ihr eigener Befehl.',
+  packagesHint:
+    'Geänderte Konfigurationsdateien bleiben erhalten. Ohne diese Auswahl läuft Ihr eigener Befehl.',
   command: 'Befehl',
   commandHint: 'Eine Zeile für die Shell, die als root und ohne Eingabe läuft, etwa fwconsole ma upgradeall.',
   atOnce: 'Server zugleich',
