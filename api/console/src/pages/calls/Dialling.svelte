@@ -59,7 +59,19 @@
     onsubmit={() => sending.run(() => save(typed))}
     onclose={() => (form = null)}
   >
-    <Field name="home_country" label={words.calls.home.title} hint={say.homeHint} {sending} bind:value={typed.country} />
-    <Field name="trunk_prefixes" label={say.prefixes} hint={say.prefixesHint} {sending} bind:value={typed.prefixes} />
+    <Field
+      name="home_country"
+      label={words.calls.home.title}
+      hint={say.homeHint}
+      {sending}
+      bind:value={typed.country}
+    />
+    <Field
+      name="trunk_prefixes"
+      label={say.prefixes}
+      hint={say.prefixesHint}
+      {sending}
+      bind:value={typed.prefixes}
+    />
   </DialogForm>
 {/if}

@@ -9,8 +9,10 @@ import { Resource } from '../../state/resource.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import { words } from '../../words';
 
-export type Feed = components['schemas']['Feed'];
-export type Mode = Feed['mode'];
+type Answer = components['schemas']['Feed'];
+/** Only the rule account-fraud has the fourth mode. */
+export type Mode = Exclude<Answer['mode'], 'stop-new'>;
+export type Feed = Omit<Answer, 'mode'> & { mode: Mode };
 /** What a user decides about a feed. */
 export type Subscription = Pick<Feed, 'name' | 'url' | 'lasts_seconds' | 'mode'>;
 

@@ -216,7 +216,8 @@ export const calls: Words['calls'] = {
 
   home: {
     title: 'Heimatland',
-    is: (country) => `Anrufe innerhalb von ${country} gelten als Inland, sofern ein Server kein anderes Land hat.`,
+    is: (country) =>
+      `Anrufe innerhalb von ${country} gelten als Inland, sofern ein Server kein anderes Land hat.`,
     none: 'Es ist keines gesetzt. Ohne Heimatland lässt sich Gebührenbetrug nicht stoppen.',
     hint: 'Ein Kürzel wie DE. Leer bedeutet keines.',
     change: 'Land ändern',
@@ -234,7 +235,8 @@ export const calls: Words['calls'] = {
     },
     sources: { server: 'hier gesetzt', customer: 'des Kunden', learned: 'gelernt', cluster: 'des Clusters' },
     prefixes: 'Präfixe der Trunks',
-    prefixesHint: 'Was der Server vor jede Nummer setzt, etwa 002345. Es wird auch aus angenommenen Anrufen gelernt.',
+    prefixesHint:
+      'Was der Server vor jede Nummer setzt, etwa 002345. Es wird auch aus angenommenen Anrufen gelernt.',
     homeHint: 'Ein Kürzel wie DE. Leer gilt das Land des Kunden, ein gelerntes oder das des Clusters.',
     unreadable: 'Unlesbare Nummern',
     atLeast: (calls) => `mindestens ${calls} an einem Tag`,
@@ -246,7 +248,10 @@ export const calls: Words['calls'] = {
     modes: {
       cluster: { name: 'Wie im Cluster', about: 'Die Regel account-fraud entscheidet.' },
       observe: { name: 'Alarm', about: 'Die Anrufe gehen weiter, bis jemand sie stoppt.' },
-      'stop-new': { name: 'Neue Ziele stoppen', about: 'Anrufe im Inland und zu üblichen Zielen gehen weiter.' },
+      'stop-new': {
+        name: 'Neue Ziele stoppen',
+        about: 'Anrufe im Inland und zu üblichen Zielen gehen weiter.',
+      },
       enforce: { name: 'Alarm und Stopp', about: 'Der Server darf dann nur im Inland anrufen.' },
       off: { name: 'Nichts', about: 'Niemand sucht danach.' },
     },

@@ -235,7 +235,12 @@ export const calls = {
       no_home: 'A burst of costly calls would not be stopped, since the home country is not known.',
       unconfirmed: 'A burst of costly calls would not be stopped until a domestic call has been answered.',
     },
-    sources: { server: 'set here', customer: 'of the customer', learned: 'learned', cluster: 'of the cluster' },
+    sources: {
+      server: 'set here',
+      customer: 'of the customer',
+      learned: 'learned',
+      cluster: 'of the cluster',
+    },
     prefixes: 'Trunk prefixes',
     prefixesHint: 'What the server puts before each number, such as 002345. Answered calls teach it too.',
     homeHint: 'A code such as DE. Leave it empty for the customer’s, a learned one, or the cluster’s.',
