@@ -78,7 +78,10 @@ impl Preset {
 
     fn mode_of(self, rule: Rule) -> RuleMode {
         match self {
-            Self::SipprotCompat if !CLASSIC.contains(&rule) => RuleMode::Observe,
+            // The rule against toll fraud blocks no address, so it is the same in both.
+            Self::SipprotCompat if !CLASSIC.contains(&rule) && rule != Rule::AccountFraud => {
+                RuleMode::Observe
+            }
             Self::Standard | Self::SipprotCompat => RuleMode::standard(rule),
         }
     }

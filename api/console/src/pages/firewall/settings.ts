@@ -62,7 +62,10 @@ export const PRESETS: Record<Preset, PresetValues> = {
   'sipprot-compat': {
     ...STANDARD,
     block_seconds: [3600],
-    rules: rules((rule) => (CLASSIC.includes(rule) ? 'enforce' : 'observe')),
+    rules: {
+      ...rules((rule) => (CLASSIC.includes(rule) ? 'enforce' : 'observe')),
+      'account-fraud': 'stop-new',
+    },
   },
 };
 
