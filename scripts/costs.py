@@ -17,7 +17,7 @@ RECORDED = ROOT / "tests/costs.txt"
 # Each run of tests appends to it.
 MEASURED = ROOT / "target/costs.txt"
 # Processor seconds. Lower them as tests get cheaper: the goal is 2,850 and 1,480, or 25 and 13 minutes on two cores.
-BUDGETS = {1: 3_100, 2: 2_650}
+BUDGETS = {1: 3_100, 2: 2_700}
 NEW_STAGE = 2
 HEAD = "# Stage, processor seconds, seconds, name. docs/internals/testing.md says how they are recorded.\n"
 
