@@ -79,6 +79,7 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
 #[test]
 fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     let Some(lab) = Lab::start("a_move_turns_back_from_a_host") else { return };
+    lab.without_default_copies("On a busy machine, a full copy after the first move holds up the second.");
     for place in [Host1, Host2] {
         ip(&lab, place, "link add br1 up type bridge");
         ip(&lab, place, "address add 10.88.0.1/24 dev br1");
