@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 
 use traffic::namespaces::{Namespaces, Place};
 
-/// Longest wait for a condition that must be reached.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+/// Longest wait for a condition that must be reached. It only ends a test that hangs: on a busy
+/// machine, one full copy of a server with the debug program in it takes over a minute.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(180);
 /// Shortest and longest pause between two looks at a condition.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
 /// The longest pause of a wait for the clock, and after a look that has started programs.
@@ -43,7 +44,7 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
         let earned = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
         let _over = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(earned));
     }
-    if deadline / 2 < waited {
+    if deadline / 4 < waited {
         // Unlike `eprintln!`, this shows although the test passes.
         writeln!(io::stderr(), "slow wait: {waited:.0?} of {deadline:?}: {what}").unwrap();
     }

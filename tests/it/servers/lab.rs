@@ -399,6 +399,12 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
+        if std::thread::panicking()
+            && let Ok(tasks) = self.command(Host1, "tasks").output()
+        {
+            // The logs of the hosts do not say which task has failed, or for what it waits.
+            println!("--- palisade tasks\n{}", String::from_utf8_lossy(&tasks.stdout));
+        }
         self.cluster.places().into_iter().for_each(|place| self.cluster.kill(place));
         for place in self.cluster.places().into_iter().filter(|place| self.directory(*place).exists()) {
             self.shut_down(place);
