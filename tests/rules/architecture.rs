@@ -20,26 +20,28 @@ const ALLOWED: &[(&str, &str)] = &[
     ("console", ""),
     ("rules", ""),
     ("btrfs-calls", ""),
+    ("user-text", ""),
+    ("plumbing", ""),
     ("consensus", "log-format"),
     ("sensors", "sip log-format"),
     ("engine-protocol", "log-format"),
     ("api-types", "log-format"),
-    ("projections", "engine-protocol log-format"),
+    ("projections", "engine-protocol log-format user-text"),
     ("api", "api-types projections engine-protocol log-format numbering"),
     ("traffic", "sip log-format"),
     ("numbering", "log-format"),
     ("calls", "api-types engine-protocol log-format numbering sensors"),
-    ("actuators", "log-format sensors projections"),
-    ("engines", "log-format engine-protocol btrfs-calls numbering traffic"),
+    ("actuators", "log-format sensors projections plumbing user-text"),
+    ("engines", "log-format engine-protocol btrfs-calls numbering plumbing traffic user-text"),
     ("node", "log-format consensus projections"),
     ("config", "actuators api-types consensus engines log-format node projections"),
     (
         "cli",
-        "actuators api-types config consensus engine-protocol engines log-format node numbering projections",
+        "actuators api-types config consensus engine-protocol engines log-format node numbering plumbing projections",
     ),
     (
         "host",
-        "actuators api api-types calls config consensus engine-protocol engines log-format node projections sensors sip",
+        "actuators api api-types calls config consensus engine-protocol engines log-format node plumbing projections sensors sip",
     ),
     (
         "bench",
@@ -65,6 +67,8 @@ const WRAPPED: &[(&str, &str)] = &[
     ("bincode", "log-format"),
     ("sled", "host"),
     ("aya", "actuators engines"),
+    ("encoding_rs", "user-text"),
+    ("procfs-core", "plumbing"),
 ];
 
 type Graph = BTreeMap<String, BTreeSet<String>>;
