@@ -27,8 +27,8 @@ use consensus::core::{Input as CoreInput, SnapshotPoint};
 use log_format::chapter::{self, ChapterError};
 use log_format::disk::Disk;
 use log_format::event::{
-    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, Feature, HostEvent, HostKeyAnnounced,
-    HostSwitched, SealWitnessed,
+    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, HostEvent, HostKeyAnnounced, HostSwitched,
+    SealWitnessed,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::merkle::Hash;
@@ -457,9 +457,7 @@ impl Node {
         let is_due = |at: Timestamp| at.after(retention) <= looked_at;
         let due = chapters.iter().skip_while(|(chapter, _)| Some(*chapter) <= erased);
         // The state depends on expiring events, so hosts must agree on a saved state behind them.
-        let is_saved = |chapter| {
-            !Feature::Expiry.is_in(speculation.level()) || Some(chapter) <= speculation.agreed_state()
-        };
+        let is_saved = |chapter| Some(chapter) <= speculation.agreed_state();
         let due = due
             .take_while(|(chapter, held)| held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter));
         let mut last = None;

@@ -10,7 +10,7 @@ use log_format::disk::MemoryDisk;
 use log_format::envelope::Recorded;
 use log_format::event::{
     Actor, AttackEvent, AttackKind, AttackObserved, ChapterCut, ChapterEvent, ChapterSealed, Event, Evidence,
-    Rule, Sanction, Scope, Text,
+    Rule, Sanction, Scope, StateSaved, Text,
 };
 use log_format::ids::{ChapterNumber, Origin, OriginSequence};
 use log_format::merkle::Hash;
@@ -243,21 +243,22 @@ fn seal_of_one_entry() -> Seal {
     }
 }
 
-/// A single host that has sealed its first chapter this way, and whose log names a seal of it; it
-/// is not started yet.
+/// A single host that has sealed its first chapter this way, and whose log names a seal of it and
+/// a saved state; it is not started yet.
 fn host_with_a_chapter(here: Seal, named: Hash) -> Host {
     let mut host = Host::new(ONE, &[ONE], |wal| {
         let chapter = here.chapter;
         let cut = ChapterEvent::Cut(ChapterCut { chapter, last: here.last.index });
         let sealed = ChapterEvent::Sealed(ChapterSealed { chapter, seal: named });
-        let data = [Vec::new(), bookkeeping(2, cut), bookkeeping(3, sealed)];
+        let saved = ChapterEvent::StateSaved(StateSaved { chapter, host: ONE, form: 1, hash: [1; 32] });
+        let data = [Vec::new(), bookkeeping(2, cut), bookkeeping(3, sealed), bookkeeping(4, saved)];
         let entries = data.into_iter().zip(1..).map(|(data, index)| LogEntry {
             index: LogIndex::new(index),
             term: Term::new(1),
             kind: EntryKind::Normal,
             data,
         });
-        let hard_state = HardState { term: Term::new(1), vote: Some(ONE), commit: LogIndex::new(3) };
+        let hard_state = HardState { term: Term::new(1), vote: Some(ONE), commit: LogIndex::new(4) };
         append(wal, hard_state, &entries.collect::<Vec<_>>());
     });
     let key = WitnessKey::from_seed(&[1; 32]).expect("a key");

@@ -142,11 +142,6 @@ fn is_auto(app: &App, typed: &str) -> bool {
     typed == "auto" && find_host(app, "host", typed).is_err()
 }
 
-/// Lets the cluster choose the host of a new server, once all hosts know how to.
-fn anywhere(app: &App, command: ComputeCommand) -> ComputeCommand {
-    if app.ports.reads.views().compute.knows_defaults() { command.anywhere() } else { command }
-}
-
 /// Finds the named host, or returns the host that handles the request if no name is given.
 fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
     typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))

@@ -166,10 +166,10 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let name = server.host.clone();
     let app = call.app.clone();
     let trial = app.ports.post.try_mail(server, to.clone(), letter).await;
-    if trial.error.is_none() && app.ports.reads.views().compute.knows_defaults() {
+    if trial.error.is_none() {
         // The mail has left, whether or not the log hears of it.
         drop(proofs::report(&app, CommandBody::mail(MailTested { server: name })).await);
-    } else if trial.error.is_some() && Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
+    } else if Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
         drop(proofs::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);
     }
     delivery_test_response(&to, &call.app.host_name, trial)
@@ -179,10 +179,8 @@ async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let app = call.app.clone();
     let trial = app.ports.post.try_webhook().await;
-    if app.ports.reads.views().compute.takes_observations() {
-        let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
-        drop(proofs::report(&app, CommandBody::mail(tested)).await);
-    }
+    let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
+    drop(proofs::report(&app, CommandBody::mail(tested)).await);
     delivery_test_response("the webhook", &call.app.host_name, trial)
 }
 

@@ -18,14 +18,15 @@ pub const LEVEL: Level = Level::new(18);
 
 /// The lowest level of a host with which this version shares a cluster: that of the release before.
 /// A leader raises a log to it before it decides anything else, so rules take it for granted.
-pub const OLDEST_LEVEL: Level = Level::new(15);
+pub const OLDEST_LEVEL: Level = Level::new(17);
 
 /// What a host below [`OLDEST_LEVEL`] is refused with. The page on upgrades has the same words.
-pub const TOO_OLD: &str = "A rolling upgrade works from version 0.1.0 on. With an older version, upgrade to \
-    0.1.0 first, or stop all hosts, upgrade them, and start them again.";
+pub const TOO_OLD: &str = "A rolling upgrade works from version 0.3.0 on. With an older version, upgrade to \
+    0.3.0 first, or stop all hosts, upgrade them, and start them again.";
 
 /// A behaviour that begins where a log reaches a level. A fold asks for it for ever, because the
-/// entries before that must fold as they always did.
+/// entries before that must fold as they always did. Rules, plans and tasks ask only for those
+/// above [`OLDEST_LEVEL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// The webhook's messages wait in the outbox.
@@ -38,30 +39,12 @@ pub enum Feature {
     PointAfterMove,
     /// A repository's dataset goes to another host when its own is removed.
     RepositoryOutlivesHost,
-    /// A server comes back from a site to another host than its own.
-    FailbackToAnyHost,
-    /// The log records the server from which an archive was made.
-    ImportOrigin,
     /// The log records the provider's limits, and what a customer's volumes and tasks take.
     CustomerTerms,
-    /// The log records the faults of hosts that answer.
-    HostFaults,
-    /// Networks span the hosts or are routed, and ports are forwarded.
-    Routing,
-    /// A source with working phones is blocked at the attacked system only.
-    BlocksAtSystems,
-    /// Accounts that keep failing, and a sensor's full list of phones, are mailed.
-    MailsAboutPhones,
     /// The log records that a test mail was refused.
     RefusedTestMails,
-    /// The log records how many phones are back after a task.
-    PhonesBack,
-    /// The cluster has defaults for copies, failover and backups, and chooses hosts for servers.
-    Defaults,
     /// The log records what is known of a repository: its damage, and that it refuses removals.
     RepositoryChecks,
-    /// A server moves to a pool that a person names, also on its own host.
-    MovesToPools,
     /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a source
     /// that is back.
     GatewayFencing,
@@ -78,12 +61,6 @@ pub enum Feature {
     /// Forwards and names go where their server's address goes, and the log has the limits of hooks
     /// and the renewals that an authority asks for.
     Reachability,
-    /// The log has the habits of servers' calls, and a block can close all ports of the servers.
-    Tolls,
-    /// Batches update servers, and an upload names the files that it replaces.
-    Updates,
-    /// A host's survey says which processor models it lacks.
-    CpuModels,
     /// A takeover sends the last changes, and a disk that has gone back in time displaces nothing.
     NewerDataWins,
     /// Backups are kept by their age, and those of a deleted server expire.
@@ -128,26 +105,14 @@ impl Feature {
             Self::LiveMemory | Self::LiveNat => 9,
             Self::PointAfterMove
             | Self::RepositoryOutlivesHost
-            | Self::FailbackToAnyHost
-            | Self::ImportOrigin
             | Self::CustomerTerms
-            | Self::HostFaults
-            | Self::Routing
-            | Self::RepositoryChecks
-            | Self::BlocksAtSystems
-            | Self::MailsAboutPhones
-            | Self::PhonesBack
-            | Self::MovesToPools
-            | Self::Defaults => 16,
+            | Self::RepositoryChecks => 16,
             Self::GatewayFencing
             | Self::Returns
             | Self::Expiry
             | Self::Observations
             | Self::NightWork
-            | Self::Reachability
-            | Self::Tolls
-            | Self::Updates
-            | Self::CpuModels => 17,
+            | Self::Reachability => 17,
             Self::NewerDataWins
             | Self::RetentionByTime
             | Self::RefusedTestMails

@@ -27,7 +27,6 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
             (&vps.place.pool, if is_copied { Tenure::Copied } else { Tenure::Sole })
         } else {
             let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
-            compute.knows_fencing().then_some(())?;
             (!compute.is_shared(&vps.place) && !compute.is_outdated(point)).then_some(())?;
             (&point.place.pool, Tenure::Standby(vps.place.host, point.id))
         };

@@ -50,7 +50,7 @@ impl Manifests<'_> {
     /// The settings in a manifest that was found in a pool or a repository. The name of a partition
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> VpsSpec {
-        let spec = self.compute.for_every_host(manifest.spec());
+        let spec = manifest.spec();
         if manifest.cluster == self.cluster { spec } else { VpsSpec { partition: SYSTEM.to_owned(), ..spec } }
     }
 
@@ -87,7 +87,7 @@ impl Manifests<'_> {
             mac: nic.mac,
             addresses: nic.addresses.iter().map(address).collect(),
         };
-        let mut spec = self.compute.for_every_host(spec.clone());
+        let mut spec = spec.clone();
         let own = spec.reachability().clone();
         spec.drop_reachability();
         let ports = VpsOption::ports(&spec.options).cloned();

@@ -86,6 +86,6 @@ impl Stalls {
             };
             Some(Report::Fault(FaultObserved { host: *host, fault: HostFault::Stalled, seconds }))
         };
-        self.0.iter().filter(|_| compute.records_faults()).filter_map(report).collect()
+        self.0.iter().filter_map(report).collect()
     }
 }

@@ -5,7 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use log_format::event::*;
-use log_format::ids::Level;
 use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
 use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::{AtSystem, changes_of, desired};
@@ -169,14 +168,6 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_standing() {
     let by_hand = CommandBody::BlockAddress { source: ip(OFFICE), seconds: None, note: Text::default() };
     world.submit(by_hand).unwrap();
     assert!(world.model.drops(ip(OFFICE)));
-}
-
-#[test]
-fn a_cluster_with_an_older_host_gets_no_block_that_it_cannot_read() {
-    let mut world = World::new();
-    world.submit(CommandBody::RaiseLevel(LevelRaised { level: Level::new(15) })).unwrap();
-    world.works(OFFICE, PBX1);
-    assert_eq!(world.guess(OFFICE, PBX2, Scope::AddressPort(5080)).unwrap().scope, Scope::AddressPort(5080));
 }
 
 #[test]

@@ -125,16 +125,13 @@ fn a_sensor_only_host_cannot_pass_for_a_leader_or_stop_a_host() {
 }
 
 #[test]
-fn one_witness_joins_with_a_voters_token_once_all_hosts_know_witnesses() {
+fn one_witness_joins_with_a_voters_token() {
     let mut cluster = Cluster::led([ONE, TWO]);
     cluster.cut.insert(THREE);
-    cluster.report_levels([(ONE, LEVEL), (TWO, Level::new(16))]);
     cluster.submit(ONE, id(1), issue(1, 900));
     for token in [2, 3] {
         cluster.submit(ONE, id(token), issue_for_voter(token));
     }
-    assert_eq!(code(cluster.submit(ONE, id(4), join_as(2, true))), "older_host");
-    cluster.report_levels([(TWO, LEVEL)]);
     assert_eq!(code(cluster.submit(ONE, id(5), join_as(1, true))), "not_a_voter", "a sensor's token");
     assert_eq!(code(cluster.submit(ONE, id(6), join_as(2, true))), "committed");
     assert!(cluster.node(ONE).model().is_witness(THREE));

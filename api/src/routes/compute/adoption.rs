@@ -155,7 +155,7 @@ impl<'a> Found<'a> {
     /// Whether the pool has an old volume of a server that lives on another host.
     fn has_old_volume(self) -> bool {
         let elsewhere = self.compute.vps(self.held.vps).filter(|vps| vps.place.host != self.place.host);
-        elsewhere.is_some() && self.compute.knows_returns() && self.has_volume()
+        elsewhere.is_some() && self.has_volume()
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.

@@ -240,8 +240,8 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     }
     let (visit, path) = (ServerAccess::of_server(&mut call).await?, required_path(path)?);
     let file = GuestPath { vps: visit.vps(), path: path.clone(), is_archive: archive };
-    let is_listed = list_replaced && call.app.ports.reads.views().compute.knows_updates();
-    let request = if is_listed { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };
+    let request =
+        if list_replaced { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };
     let session = visit.enter(GuestAccess::Upload { path }, request).await?;
     let mut parts = call.request.body.take_parts();
     let result = send_body(&visit, session, &mut parts).await.and_then(|sent| sent.map_err(api_error));

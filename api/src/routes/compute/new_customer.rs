@@ -28,9 +28,7 @@ use super::quotas::{description_command, limits_command, parse_quotas};
 use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
-use super::{
-    LONGEST_NAME, anywhere, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
-};
+use super::{LONGEST_NAME, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by};
 use crate::app::App;
 use crate::dto::compute::vps_created;
 use crate::error::ApiError;
@@ -200,7 +198,7 @@ async fn server_command(
         off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),
         sealed,
     );
-    Ok((anywhere(&steps.app, command), setup))
+    Ok((command.anywhere(), setup))
 }
 
 fn first_source(

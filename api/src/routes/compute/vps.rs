@@ -21,7 +21,7 @@ use super::images::find_source;
 use super::options::{TypedOptions, TypedSafety};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{anywhere, find_host, find_vps, is_auto, named_or_local_host, parse_choice, parse_field};
+use super::{find_host, find_vps, is_auto, named_or_local_host, parse_choice, parse_field};
 use crate::dto::compute::{ComputeView, vps_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -201,7 +201,7 @@ async fn create_vps(mut call: Call) -> Result<Response, ApiError> {
         app.ports.engines.refresh(host).await;
     }
     let command = ComputeCommand::create(NewVps { password, ..new }, options, sealed_setup);
-    let started = call.start_task(if is_anywhere { anywhere(&app, command) } else { command }).await?;
+    let started = call.start_task(if is_anywhere { command.anywhere() } else { command }).await?;
     super::accepted(&started.clone(), &vps_created(started, setup.accounts))
 }
 

@@ -42,7 +42,7 @@ pub(in crate::decide) fn report(
         }
     }
     let peer = peer.or(had_peer);
-    if !compute.knows_returns() || (addresses == had && peer == had_peer) {
+    if addresses == had && peer == had_peer {
         return Ok(Vec::new());
     }
     let addresses = Vec::from_iter(addresses);

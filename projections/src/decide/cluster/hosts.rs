@@ -364,12 +364,7 @@ fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: Sock
             && matches!(host.state, HostState::Inactive { .. })
             && host.addresses.intersection(proven).any(is_own)
     };
-    model
-        .hosts
-        .others(HostId::default())
-        .find(is_it)
-        .map(|(id, _)| id)
-        .filter(|_| model.compute.knows_returns())
+    model.hosts.others(HostId::default()).find(is_it).map(|(id, _)| id)
 }
 
 /// The former id goes for ever: its vote and its keys count no more.

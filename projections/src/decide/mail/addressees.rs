@@ -28,8 +28,7 @@ fn concerns_customer(
     let mut own = alert.servers.iter().filter(|server| server.partition == partition);
     if alert.subject.kind == SubjectKind::Server {
         // The end of an outage has a mail of its own.
-        let is_outage =
-            compute.takes_observations() && AlertKind::of(alert).and_then(AlertKind::outage).is_some();
+        let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
         return own.next().is_some() && (is_beginning || !is_outage);
     }
     let stays_down = |vps: &Vps| {

@@ -21,7 +21,7 @@ pub type Promised = BTreeMap<HostId, Vec<VpsId>>;
 /// Whether promises can renew a server's lease. Any host of a shared pool could take it over, and
 /// a gateway needs no help.
 fn takes_promises(compute: &Compute, vps: &Vps) -> bool {
-    compute.knows_fencing() && !compute.is_shared(&vps.place) && compute.fence_of(vps.id).is_none()
+    !compute.is_shared(&vps.place) && compute.fence_of(vps.id).is_none()
 }
 
 /// The hosts to ask for these servers.
@@ -87,7 +87,7 @@ impl Promises {
         }
         let has_outwaited = matches!(job.work, JobKind::Takeover { is_forced: false, .. })
             && job.output_of(Step::Stop) == Some(&Output::Lapsed);
-        let vps = compute.vps(job.vps()?).filter(|_| has_outwaited && compute.knows_fencing())?;
+        let vps = compute.vps(job.vps()?).filter(|_| has_outwaited)?;
         let wait = compute.wait_after_renewal(vps);
         let inherited = self.started + wait;
         (!wait.is_zero()).then(|| self.until.get(&vps.id).map_or(inherited, |own| inherited.max(*own)))

@@ -33,9 +33,6 @@ impl Hosting<'_> {
             return None;
         }
         let reason = |name, detail, command| Some(MajorityReason { name, detail, command });
-        if !compute.knows_fencing() {
-            return reason("older_host", "a host of the cluster is older than 0.3.0".to_owned(), None);
-        }
         let Some(gap) = compute.fence_gap(vps) else {
             return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
         };

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Feature, NoteKind, Text, Topic};
+use log_format::event::{NoteKind, Text, Topic};
 use log_format::time::Timestamp;
 
 use super::notes::NoteRow;
@@ -45,9 +45,6 @@ impl ReadModels {
 
     /// The mails about forgotten lines that are due.
     pub fn forgotten_lines_due(&self, now: Timestamp) -> Vec<Topic> {
-        if !Feature::MailsAboutPhones.is_in(self.level()) {
-            return Vec::new();
-        }
         let since = |partition: &str| start_of_day(now).max(self.mail.lines_mailed_at(partition));
         let lines = self.first_lines_of_day(start_of_day(now), now.before(GATHERED_FOR));
         let waiting = BTreeSet::from_iter(

@@ -155,15 +155,16 @@ fn a_name_stays_with_its_customer_when_his_server_goes_to_another() {
 }
 
 #[test]
-fn beside_hosts_of_the_last_release_a_server_with_forwards_changes_and_passes_its_name_on() {
+fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_without_an_event() {
     let mut cluster = Cluster::at_level(Level::new(16));
-    cluster.forward_pbx(None);
     let point = cluster.certify().back_pbx_up();
-    let events = cluster.grant(set_memory(cluster.pbx, 1 << 29));
-    assert!(events.iter().all(|event| event.level() <= Level::new(16)));
-    assert_eq!(cluster.has_and_lacks("pbx"), [BOTH, ""]);
-    cluster.complete(ComputeCommand::Delete(cluster.pbx));
-    cluster.restore_named(point, "again");
+    cluster.complete(ComputeCommand::Purge(cluster.pbx));
+    let name = Some("again".to_owned());
+    let card = Some(NicRequest::default());
+    let restore = ComputeCommand::Restore { point, name, card, with_trunks: false };
+    let command = cluster.world.command(1, 0, CommandBody::compute(restore));
+    cluster.world.carry_out_without(command, Kind::CertificateChanged);
+    cluster.work_until(None);
     assert_eq!(cluster.has_and_lacks("again"), [NAME, ""]);
 }
 

@@ -334,6 +334,8 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     assert_eq!(cluster.gaps(), []);
 }
 
+/// 0.2.0 enrolled its first host at level 15, which is below the oldest level of today's hosts.
+/// Such a log must still fold as a new one, or it would differ from its saved states.
 #[test]
 fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
     for (level, retention) in [(15, CallRetention::default()), (16, CallRetention::USUAL)] {

@@ -20,8 +20,7 @@ use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{
-    Feature, HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall,
-    Transfer, Virtualization,
+    HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall, Transfer,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::{
@@ -188,18 +187,14 @@ impl EngineHost {
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
-        let Ok(EngineResponse::Survey(mut survey)) = self.query(EngineRequest::Survey).await else {
+        let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
             return Ok(false);
         };
-        if survey.virtualization.is_active() && !Feature::CpuModels.is_in(self.host.views().level()) {
-            survey.virtualization = Virtualization::Active;
-        }
         self.report_capabilities(Some(survey)).await?;
         self.refresh_capacity().await.map(|()| true)
     }
 
     /// Reports the host's memory and the room in its pools, if they differ markedly from the log's.
-    /// An older engine service does not know them, and its host then takes every server.
     async fn refresh_capacity(&self) -> Result<(), String> {
         let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
         let Ok(EngineResponse::Capacity(capacity)) = self.query(EngineRequest::Capacity(gateways)).await

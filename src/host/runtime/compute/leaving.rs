@@ -92,7 +92,7 @@ impl EngineHost {
     /// Copies the stopped servers, so that their failover loses nothing. Returns whether the
     /// cluster has let it try all of them.
     async fn copy_last_writes(&self) -> bool {
-        if !self.host.views().compute.knows_defaults() || self.host.leader().is_none() {
+        if self.host.leader().is_none() {
             return false;
         }
         self.tell(|reconciler, _, _| reconciler.copy_last_writes());

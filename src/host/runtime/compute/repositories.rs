@@ -96,24 +96,18 @@ impl EngineHost {
         stored: &[StoredBackup],
         findings: &RepositoryFindings,
     ) -> Result<(), Problem> {
-        let RepositoryFindings { refuses_removal, integrity, mut problem } = findings.clone();
-        let (can_record, is_open, keeps_expired) = {
+        let RepositoryFindings { refuses_removal, integrity, problem } = findings.clone();
+        let (is_open, keeps_expired) = {
             let compute = &self.host.views().compute;
             let state = compute.repository(&dataset);
             (
-                compute.knows_repository_checks(),
                 state.is_some_and(|state| state.is_open),
                 state.is_some_and(|state| state.keeps_all() && !state.expired.is_empty()),
             )
         };
-        if can_record && (refuses_removal || keeps_expired || integrity.is_some()) {
+        if refuses_removal || keeps_expired || integrity.is_some() {
             let found = RepositoryExamined { dataset: dataset.clone(), refuses_removal, integrity };
             self.report_remote(RemoteReport::Examined(found)).await?;
-        } else if refuses_removal {
-            problem = Some(Problem::new(
-                ProblemCode::Invalid,
-                "the repository refuses removals; upgrade all hosts",
-            ));
         }
         self.report_backups(dataset, stored).await?;
         problem.filter(|_| is_open).map_or(Ok(()), Err)

@@ -49,10 +49,8 @@ impl EngineHost {
     pub(super) async fn runs_elsewhere(&self, id: VpsId) -> bool {
         let standbys = {
             let compute = &self.host.views().compute;
-            let vps = compute.vps(id).filter(|_| compute.knows_fencing());
-            BTreeSet::from_iter(
-                vps.into_iter().flat_map(|vps| compute.replicas(vps)).map(|point| point.place.host),
-            )
+            let points = compute.vps(id).into_iter().flat_map(|vps| compute.replicas(vps));
+            BTreeSet::from_iter(points.map(|point| point.place.host))
         };
         let answers =
             join_all(standbys.into_iter().map(|host| self.ask_standby(host, PeerEngineRequest::Borrowed)));

@@ -343,7 +343,7 @@ impl ServiceMonitor {
         watched.uptime.see(sign, log_now);
         let outages = compute.outages();
         let (is_open, last_end) = (outages.open_of(vps.id).is_some(), outages.last_end(vps.id));
-        let is_due = condition == Some(ServerCondition::Running) && compute.takes_observations();
+        let is_due = condition == Some(ServerCondition::Running);
         let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
         Some(Report::Serves(
             vps.id,

@@ -28,7 +28,7 @@ const REMOTE: [&str; 15] = [
 #[expect(clippy::disallowed_methods, reason = "this shell reads the table of mounts")]
 pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
     let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
-    let folders = Vec::from_iter(folders.filter(|_| compute.takes_observations()));
+    let folders = Vec::from_iter(folders);
     // Asking the folder itself would hang with its server.
     let table = (!folders.is_empty()).then(|| std::fs::read_to_string("/proc/self/mounts").ok()).flatten();
     let news = folders.into_iter().filter_map(|(name, state, folder)| {

@@ -90,7 +90,6 @@ impl TollWork {
                     .offer(Input::Observe(Observation { observed_at: now.wall, fact: note.into() }));
             }
             let RecordedSystem::Server(id) = system else { continue };
-            let habits = habits.filter(|_| views.compute.keeps_call_habits());
             reports.extend(habits.map(|habits| Report::Habits(id, Box::new(habits))));
             let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
             reports.extend(dialling.map(|dialling| Report::Dialling(id, Box::new(dialling))));

@@ -15,10 +15,7 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
 use config::{Config, SensorConfig};
-use log_format::event::{
-    AttackEvent, AttackObserved, Feature, NoteKind, PhonesSpared, Sanction, Scope, StandingSeen,
-    StrikesCounted,
-};
+use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, StandingSeen, StrikesCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
 use projections::decide::{Closed, Pair};
@@ -282,12 +279,6 @@ impl Relay {
             Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
             Report::Found(finding) => match *finding {
                 Finding::Attack(verdict) => self.act_on(verdict),
-                Finding::Note(note)
-                    if note.observed.kind == NoteKind::TooManyPhones
-                        && !self.has(Feature::MailsAboutPhones) =>
-                {
-                    tracing::warn!(system = %note.observed.victim, "the sensor's list of phones is full");
-                }
                 Finding::Note(note) => {
                     self.observe(Observation {
                         observed_at: note.at,
@@ -382,23 +373,13 @@ impl Relay {
             let sparing = Sparing { until, phones: list.addresses().collect() };
             self.tools.actuator.provisional_at_system(ProvisionalAtSystem { at, sparing, triggered_at });
         }
-        if !self.has(Feature::BlocksAtSystems) {
-            (attack.scope, attack.sanction) = match at.port {
-                Some(port) => (Scope::AddressPort(port), attack.sanction),
-                None => (Scope::Address, Sanction::Observe),
-            };
-        } else if at.port.is_none() {
+        if at.port.is_none() {
             let is_listed = list.is_some_and(|list| {
                 self.observe(Observation { observed_at: verdict.at, fact: AttackEvent::PhonesSpared(list) })
             });
             // The leader could take an earlier list, which may lack phones.
             attack.sanction = if is_listed { attack.sanction } else { Sanction::Observe };
         }
-    }
-
-    /// Whether the log's level has a feature; during a rolling upgrade it may not.
-    fn has(&self, feature: Feature) -> bool {
-        feature.is_in(self.tools.host.views().level())
     }
 
     /// Returns whether the node has taken the observation.

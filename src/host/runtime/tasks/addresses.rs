@@ -63,7 +63,7 @@ impl AddressReporter {
 
     fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
         let (host, views, main) = (self.host.identity.host, self.host.views(), self.own.address);
-        let row = views.hosts.get(host).filter(|_| views.compute.knows_returns())?;
+        let row = views.hosts.get(host)?;
         // An address may lie on the loopback device, which the list leaves out.
         let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
         let has_moved = match row.peer {

@@ -27,11 +27,8 @@ const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
 /// What waits for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one below
 /// [`LEVEL`]. Each sentence continues "Until it is upgraded,".
-const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] = [
-    "no copy of a server can be made beside its original, except with --with-trunks, and a failback goes only to a server's own host",
-    "no gateway fences a server, and no witness can join",
-    "a takeover does not send the last changes first, and backups are not kept by their age",
-];
+const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] =
+    ["a takeover does not send the last changes first, and backups are not kept by their age"];
 
 /// A trouble and its remedy.
 type Words = (String, String);

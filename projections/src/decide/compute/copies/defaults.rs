@@ -22,11 +22,6 @@ const BACKUP_MINUTE: u16 = 150;
 const MAX_RETIRED_SERVERS: usize = 64;
 
 impl Compute {
-    /// Whether the log's level has defaults, and lets the cluster choose hosts.
-    pub fn knows_defaults(&self) -> bool {
-        self.has(Feature::Defaults)
-    }
-
     /// Whether the cluster has no defaults, and all its hosts are ready for the safe ones.
     pub fn awaits_defaults(&self) -> bool {
         self.defaults.is_none() && self.has(Feature::ChosenSettings)

@@ -1,6 +1,6 @@
 //! Data that a server has left behind on a former host, until a person has looked at it.
 
-use log_format::event::{Event, GuestAccess, Leftover, Point, PointKept, SnapshotPurpose, VpsSpec};
+use log_format::event::{Event, Feature, GuestAccess, Leftover, Point, PointKept, SnapshotPurpose, VpsSpec};
 use log_format::ids::{HostId, JobId, PointId, VpsId};
 
 use crate::decide::compute::rules::Rules;
@@ -26,7 +26,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, job: Option<JobId>) {
         let Some(point) = leftover.remains.kept_as() else { return };
-        let own = || self.granted_to(leftover.vps).filter(|_| self.knows_fencing()).cloned();
+        let own = || self.granted_to(leftover.vps).filter(|_| self.has(Feature::GatewayFencing)).cloned();
         let spec = job.and_then(|job| self.job(job)?.profile.clone()).or_else(own);
         self.abandoned.extend(spec.map(|spec| (point, (leftover.vps, spec))));
     }

@@ -226,7 +226,8 @@ impl Compute {
 
     /// Applies the start of a job, or its end, to the repository that it uses.
     pub(in crate::decide::compute) fn note_job_in_repository(&mut self, job: &Job) {
-        let (knows_checks, knows_nights) = (self.knows_repository_checks(), self.has(Feature::NightWork));
+        let knows_checks = self.has(Feature::RepositoryChecks);
+        let knows_nights = self.has(Feature::NightWork);
         let Some(state) = job.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
             return;
         };

@@ -2,8 +2,7 @@
 
 use engine_protocol::{DAMAGE_PREFIX, RepositoryCare};
 use log_format::event::{
-    DataShare, Dataset, Feature, Integrity, JobKind, Privilege, Problem, RepositoryCheckBegun,
-    RepositoryExamined,
+    DataShare, Dataset, Integrity, JobKind, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
 };
 use log_format::time::Timestamp;
 
@@ -64,11 +63,6 @@ impl RepositoryChecks {
 }
 
 impl Compute {
-    /// Whether the log's level can record what is found in a repository.
-    pub fn knows_repository_checks(&self) -> bool {
-        self.has(Feature::RepositoryChecks)
-    }
-
     /// How the task that is at work tidies a repository.
     pub fn care_of(&self, state: &RepositoryState) -> RepositoryCare {
         let share = state.checks.reading;

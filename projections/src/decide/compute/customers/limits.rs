@@ -2,7 +2,7 @@
 //! them by deleting a server and making it again.
 
 use log_format::event::{
-    EngineKind, Event, Feature, LimitsImposed, PoolRef, Privilege, StoreKind, VpsChanged, VpsOption, VpsSpec,
+    EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, VpsChanged, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -127,8 +127,7 @@ impl Rules<'_> {
     ) -> Option<Event> {
         let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
         let grace_seconds = grace_seconds.filter(|seconds| DEFAULT_GRACE < *seconds);
-        let is_recorded =
-            self.is_provider() && partition != SYSTEM && self.compute.has(Feature::CustomerTerms);
+        let is_recorded = self.is_provider() && partition != SYSTEM;
         (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
             LimitsImposed { partition: partition.to_owned(), vps: Some(vps), limits, grace_seconds }.into()
         })

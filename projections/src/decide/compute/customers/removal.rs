@@ -22,13 +22,13 @@ const MAX_REMOVED_COPIES: usize = 256;
 /// The most removed customers that are kept.
 const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
-/// The event that lets the removal of a partition be undone, if the log's level has it.
+/// The event that lets the removal of a partition be undone, unless it is kept already.
 pub(in crate::decide) fn keep_partition(
     model: &Model,
     partition: &str,
     now: Timestamp,
 ) -> Result<Option<Event>, Refused> {
-    if !model.compute.knows_returns() || model.compute.removal_of(partition).is_some() {
+    if model.compute.removal_of(partition).is_some() {
         return Ok(None);
     }
     if MAX_KEPT_CUSTOMERS <= model.compute.kept_customers().count() {

@@ -1,6 +1,6 @@
 //! A customer's share of the cluster's tasks, and what those take that make no server.
 
-use log_format::event::{Event, Feature, JobCharged, JobKind, Point, PoolRef, Resource, Subject, VpsSpec};
+use log_format::event::{Event, JobCharged, JobKind, Point, PoolRef, Resource, Subject, VpsSpec};
 
 use super::quotas::taken_by;
 use crate::decide::Refused;
@@ -59,8 +59,7 @@ impl Rules<'_> {
                 | JobKind::Rollback { .. }
                 | JobKind::Update { .. }
         );
-        (takes && !self.is_provider() && self.compute.has(Feature::CustomerTerms))
-            .then(|| JobCharged { job: self.new_job_id() }.into())
+        (takes && !self.is_provider()).then(|| JobCharged { job: self.new_job_id() }.into())
     }
 
     /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.

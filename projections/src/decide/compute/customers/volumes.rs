@@ -62,7 +62,6 @@ impl Compute {
     pub fn is_size_news(&self, vps: &Vps, bytes: u64) -> bool {
         let known = self.disk_of(vps.id, &vps.profile);
         vps.profile.partition != SYSTEM
-            && self.has(Feature::CustomerTerms)
             && known / TOLERANCE_DIVISOR < known.abs_diff(counted(&vps.profile, bytes))
     }
 
@@ -71,7 +70,7 @@ impl Compute {
     pub fn measurement_for(&self, job: &Job) -> Option<EngineRequest> {
         let vps = self.vps(job.vps()?).filter(|vps| vps.profile.partition != SYSTEM)?;
         let has_quota = self.own_quota(&vps.profile.partition, Resource::Disk).is_some();
-        let step = job.step().filter(|_| self.has(Feature::CustomerTerms))?;
+        let step = job.step()?;
         if job.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
             let has_old_data = !matches!(job.work, JobKind::Create { .. });
             let is_unknown = vps.profile.engine == EngineKind::Qemu || (has_quota && has_old_data);

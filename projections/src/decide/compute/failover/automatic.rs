@@ -146,7 +146,7 @@ impl Compute {
     /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
     pub fn gives_way(&self, job: &Job) -> bool {
         let outage = job.vps().and_then(|id| self.outage_of(self.vps(id)?));
-        self.knows_fencing() && job.is_failover() && !matches!(outage, Some((Outage::Pool, _)))
+        job.is_failover() && !matches!(outage, Some((Outage::Pool, _)))
     }
 
     /// Whether a failover has lost its cause, and its successor does not run yet. The source then
@@ -168,8 +168,7 @@ impl Compute {
             vps.failovers.iter().any(|(at, _)| *at == job.started_at)
                 && self.lost_uplink(job.at.host, &vps.profile.nics).is_none()
         };
-        self.knows_fencing()
-            && matches!(job.work, JobKind::Move { .. })
+        matches!(job.work, JobKind::Move { .. })
             && job.is_before_interruption()
             && job.vps().and_then(|id| self.vps(id)).is_some_and(is_needless)
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, FaultObserved, Feature, HostFault, Nic, PoolRef, VpsNetwork};
+use log_format::event::{Event, FaultObserved, HostFault, Nic, PoolRef, VpsNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -25,11 +25,6 @@ pub enum Outage {
 }
 
 impl Compute {
-    /// Whether the log's level lets hosts report faults.
-    pub fn records_faults(&self) -> bool {
-        self.has(Feature::HostFaults)
-    }
-
     /// The faults of a host, each with its beginning.
     pub fn faults_of(&self, host: HostId) -> impl Iterator<Item = (&HostFault, Timestamp)> {
         self.faults.get(&host).into_iter().flatten().map(|(fault, since)| (fault, *since))
@@ -42,7 +37,7 @@ impl Compute {
 
     /// The report of a host that has a fault or not, unless the log knows that.
     pub fn fault_news(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
-        let is_news = self.records_faults() && self.fault_since(host, &fault).is_some() != is_there;
+        let is_news = self.fault_since(host, &fault).is_some() != is_there;
         is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
     }
 
@@ -181,7 +176,7 @@ impl Rules<'_> {
         };
         let is_news = match compute.fault_since(host, &observed.fault) {
             Some(_) => observed.seconds.is_none(),
-            None => observed.seconds.is_some() && exists && compute.records_faults(),
+            None => observed.seconds.is_some() && exists,
         };
         is_news.then(|| vec![observed.into()])
     }

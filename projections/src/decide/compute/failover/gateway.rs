@@ -221,10 +221,6 @@ impl Rules<'_> {
         let (network, compute) = (self.network(name)?, self.compute);
         self.rights.need(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider chooses how a network is fenced")?;
-        if !compute.knows_fencing() && fence == NetworkFence::Gateway {
-            let detail = "fencing by the gateway needs version 0.3.0; upgrade all hosts";
-            return Err(Refused::Conflict("older_host", detail.to_owned()));
-        }
         if fence == NetworkFence::Gateway
             && compute.is_own(network).is_some()
             && !compute.has_single_gateway(network)
@@ -238,7 +234,7 @@ impl Rules<'_> {
         let set = NetworkFenceSet { name: network.name.clone(), fence };
         // A first choice is written even if it changes nothing, so that an upgrade leaves it.
         let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
-        let is_news = compute.knows_fencing() && known.is_none_or(|own| !own.is_chosen || own.fence != fence);
+        let is_news = known.is_none_or(|own| !own.is_chosen || own.fence != fence);
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
 
@@ -255,7 +251,6 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn record_fencing(&self, report: FencingReport) -> Option<Vec<Event>> {
-        self.compute.knows_fencing().then_some(())?;
         match report {
             FencingReport::Key(key) => {
                 self.compute.fence_key().is_none().then(|| vec![FenceKeySet { key }.into()])

@@ -1,6 +1,6 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{Actor, Feature, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{Actor, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, PointId, VpsId};
 
 use super::automatic::FAILOVER_REASON;
@@ -48,10 +48,6 @@ impl<'a> Rules<'a> {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
         let (name, refuse) =
             (&vps.profile.name, |advice: String| Err(Refused::invalid("pool", &to.pool, advice)));
-        if !self.compute.has(Feature::MovesToPools) {
-            let detail = "a move to a named pool needs version 0.2.0; upgrade all hosts";
-            return Err(Refused::Conflict("older_host", detail.to_owned()));
-        }
         if *to == vps.place {
             return refuse(format!("has {name} already; choose another pool or host"));
         }

@@ -20,7 +20,7 @@ impl Compute {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start];
         } else if matches!(work, Takeover { .. }) && self.is_same_shared_pool(at, to) {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach];
-        } else if *work == JobKind::Restart && self.knows_returns() {
+        } else if *work == JobKind::Restart {
             steps.insert(0, Step::CheckTarget);
         } else if matches!(
             work,

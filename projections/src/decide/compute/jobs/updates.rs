@@ -76,11 +76,6 @@ impl Batch {
 }
 
 impl Compute {
-    /// Whether all hosts know updates, and what else has come with them.
-    pub fn knows_updates(&self) -> bool {
-        self.has(Feature::Updates)
-    }
-
     /// Whether all hosts know that a failed command may have changed nothing.
     pub fn knows_unchanged_updates(&self) -> bool {
         self.has(Feature::UnchangedUpdates)

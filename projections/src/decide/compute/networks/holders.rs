@@ -8,8 +8,7 @@ use std::net::IpAddr;
 
 use engine_protocol::HookResult;
 use log_format::event::{
-    AddressRouted, ComputeEvent, Condition, Event, Feature, Forwards, HookLimitFound, NetworkRoutingSet,
-    NicAddress,
+    AddressRouted, ComputeEvent, Condition, Event, Forwards, HookLimitFound, NetworkRoutingSet, NicAddress,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -52,18 +51,18 @@ impl Compute {
         self.routes.limits.get(hook)?.values().min().copied()
     }
 
-    /// How many other hosts repeat a hook. An engine service of 0.2.0 would refuse any number but 0.
+    /// How many other hosts repeat a hook.
     pub fn others_with_failing_hooks(&self, host: HostId) -> u32 {
         let failing = self.routes.holders.values().filter(|own| matches!(own.hook, Some(Err(_))));
         let others = failing.map(|own| own.host).filter(|own| *own != host && !self.is_away(*own));
-        let count = BTreeSet::from_iter(others.take_while(|_| self.has(Feature::Reachability))).len();
+        let count = BTreeSet::from_iter(others).len();
         count.try_into().unwrap_or(u32::MAX)
     }
 
     /// Whether the log should get the limit that a host's hook names.
     pub fn is_limit_news(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
         let known = self.routes.limits.get(hook).and_then(|by_host| by_host.get(&host));
-        self.has(Feature::Reachability) && known.copied() != limit
+        known.copied() != limit
     }
 
     pub(in crate::decide::compute) fn apply_hook_limit(&mut self, found: &HookLimitFound) {

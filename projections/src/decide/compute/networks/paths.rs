@@ -1,8 +1,6 @@
 //! What follows from the probes that hosts send along a guest's path.
 
-use log_format::event::{
-    BridgeFilter, BridgeState, Event, Feature, GuestPath, HostFault, PathProbed, VpsNetwork,
-};
+use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, VpsNetwork};
 use log_format::ids::HostId;
 
 use super::following::Follows;
@@ -47,16 +45,9 @@ impl PathTrouble {
 }
 
 impl Compute {
-    /// Whether the log's level lets hosts probe networks, and fence by their gateways.
-    pub fn knows_fencing(&self) -> bool {
-        self.has(Feature::GatewayFencing)
-    }
-
     /// Whether the hosts probe a network: it is a switch that they share, and not one of their own.
     pub fn is_probed(&self, network: &VpsNetwork) -> bool {
-        self.knows_fencing()
-            && self.is_own(network) == Some(false)
-            && self.follows(network) == Follows::Switch
+        self.is_own(network) == Some(false) && self.follows(network) == Follows::Switch
     }
 
     /// Whether another host could take a server over from this one on a network.

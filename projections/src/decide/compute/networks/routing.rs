@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use engine_protocol::is_hook_name;
 use ipnet::IpNet;
-use log_format::event::{Feature, NetworkRouting, NetworkRoutingSet, Privilege, VpsNetwork};
+use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, VpsNetwork};
 
 use crate::address::special;
 use crate::decide::Refused;
@@ -96,13 +96,9 @@ pub(super) fn check_gateway(network: &VpsNetwork, is_routed: bool) -> Result<(),
 }
 
 impl Rules<'_> {
-    /// While older hosts are in the cluster, a plain network is added as they would add it.
+    /// The event that says how a new network's addresses reach their hosts.
     pub(super) fn first_routing(&self, network: &VpsNetwork, new: NewRouting) -> Decided {
         let is_subnet = network.range.contains(&network.gateway);
-        let is_plain = is_subnet && network.range.prefix_len() < network.range.max_prefix_len() - 1;
-        if is_plain && new == NewRouting::default() && !self.compute.has(Feature::Routing) {
-            return Ok(Vec::new());
-        }
         let NewRouting { is_routed, on_move } = new;
         allow(!is_routed || self.is_provider(), "only the provider adds a routed network")?;
         on_move.iter().try_for_each(|name| self.check_hook(name))?;

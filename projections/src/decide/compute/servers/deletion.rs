@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef,
-    Privilege, Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept,
-    VpsPurged, VpsRemoved, VpsSpec, VpsUndeleted,
+    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef, Privilege,
+    Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept, VpsPurged,
+    VpsRemoved, VpsSpec, VpsUndeleted,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -35,17 +35,11 @@ impl Job {
 }
 
 impl Compute {
-    /// Whether the log's level lets a deletion be undone.
-    pub fn knows_returns(&self) -> bool {
-        self.has(Feature::Returns)
-    }
-
     /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
     pub fn empties_image(&self, job: &Job) -> bool {
         let mut points = job.vps().into_iter().flat_map(|id| self.points_of(id));
         let is_read = |point: &Point| self.open_jobs().any(|other| other.source_point() == Some(point.id));
-        self.knows_returns()
-            && job.work == JobKind::Delete
+        job.work == JobKind::Delete
             && job.result_of(Step::Snapshot).is_none()
             && !points.any(|point| point.place == job.at && (self.is_unseen(point) || is_read(point)))
     }
@@ -76,7 +70,7 @@ impl<'a> Rules<'a> {
         let mut events =
             self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
-        if !is_purged && self.compute.knows_returns() {
+        if !is_purged {
             self.need_room_to_keep(vps)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
             events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());

@@ -26,7 +26,7 @@ impl Rules<'_> {
         id: VpsId,
         report: ServiceReport,
     ) -> Option<Vec<Event>> {
-        let vps = self.server_of_reporter(id).filter(|vps| vps.is_on && self.compute.takes_observations())?;
+        let vps = self.server_of_reporter(id).filter(|vps| vps.is_on)?;
         let (outages, until) = (self.compute.outages(), report.since.min(self.now.log));
         // A report that comes again begins before the end that it has brought.
         let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
@@ -66,7 +66,7 @@ impl Rules<'_> {
         is_remote: bool,
     ) -> Option<Vec<Event>> {
         let (host, state) = (self.command.origin.host, self.compute.repository(&dataset)?);
-        let is_news = self.compute.takes_observations() && state.mounted_at.contains(&host) != is_remote;
+        let is_news = state.mounted_at.contains(&host) != is_remote;
         is_news.then(|| vec![RepositoryLocated { dataset, host, is_remote }.into()])
     }
 }

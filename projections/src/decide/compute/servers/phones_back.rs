@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, Feature, JobKind, JobOutcome, PhonesBack, PhonesCounted, Step, Topic};
+use log_format::event::{Event, JobKind, JobOutcome, PhonesBack, PhonesCounted, Step, Topic};
 use log_format::ids::{HostId, JobId};
 use log_format::time::Timestamp;
 
@@ -31,7 +31,7 @@ impl Compute {
 
     /// The task for which a server's host has yet to count the phones.
     pub fn task_without_count(&self, vps: &Vps, now: Timestamp) -> Option<&Job> {
-        let job = self.last_interruption(vps, now).filter(|_| vps.is_on && self.has(Feature::PhonesBack))?;
+        let job = self.last_interruption(vps, now).filter(|_| vps.is_on)?;
         (job.end.is_some() && job.arrival().is_none() && job.phones.is_none()).then_some(job)
     }
 
@@ -44,7 +44,7 @@ impl Compute {
         let old = job.phones.as_ref().filter(|old| old.phones == count.phones && old.back < count.back)?;
         let is_last = self.outages().of_job(job.id)?.until == Some(self.outages().last_end(vps.id));
         let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
-        (is_last && is_news && self.takes_observations()).then_some(job)
+        (is_last && is_news).then_some(job)
     }
 
     /// Whether the phones are still worth a wait after this task.

@@ -2,7 +2,7 @@
 //! another customer. What does not come is recorded, and so is an alert.
 
 use log_format::event::{
-    CertificateChange, CertificateChanged, Event, Feature, ForwardSet, Point, Reachability, ReachabilityLost,
+    CertificateChange, CertificateChanged, Event, ForwardSet, Point, Reachability, ReachabilityLost,
     SnapshotPurpose, SourceTerms, Subject, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -84,10 +84,9 @@ impl<'a> Rules<'a> {
     ) -> Vec<Event> {
         // An isolated copy needs none. A server whose removal is undone is no copy.
         let is_isolated_copy = spec.nics.is_empty() && self.compute.kept_server(id).is_none();
-        let is_off = is_isolated_copy || !self.compute.has(Feature::Reachability);
         #[cfg(bug = "restore_drops_forwards")]
-        let is_off = is_off || log_format::planted::is_on("restore_drops_forwards");
-        if is_off {
+        let is_isolated_copy = is_isolated_copy || log_format::planted::is_on("restore_drops_forwards");
+        if is_isolated_copy {
             return Vec::new();
         }
         let (had, mut got) = self.granted_from(spec, then, origin);
@@ -107,7 +106,7 @@ impl<'a> Rules<'a> {
                 && self.compute.name_goes_along(name, from, &spec.partition)
         });
         let names = Vec::from_iter(got.names.iter().map(|name| addition(Some(subject.clone()), name).into()));
-        forwards.into_iter().chain(names).chain(self.lost_event(subject, beyond(&had, &got))).collect()
+        forwards.into_iter().chain(names).chain(lost_event(subject, beyond(&had, &got))).collect()
     }
 
     /// What a copy's original had, and what of that the provider has granted.
@@ -169,11 +168,10 @@ impl<'a> Rules<'a> {
         };
         let (removals, subject) =
             (names.iter().map(removal).collect(), Subject { partition: to.to_owned(), ..vps.subject() });
-        (removals, self.lost_event(subject, Reachability { forwards: None, names }))
+        (removals, lost_event(subject, Reachability { forwards: None, names }))
     }
+}
 
-    fn lost_event(&self, subject: Subject, lost: Reachability) -> Option<Event> {
-        let is_news = !lost.is_empty() && self.compute.has(Feature::Reachability);
-        is_news.then(|| ReachabilityLost { subject, lost }.into())
-    }
+fn lost_event(subject: Subject, lost: Reachability) -> Option<Event> {
+    (!lost.is_empty()).then(|| ReachabilityLost { subject, lost }.into())
 }

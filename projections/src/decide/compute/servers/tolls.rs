@@ -85,11 +85,6 @@ impl Compute {
         self.service_facts.get(&vps)?.habits.as_ref()
     }
 
-    /// Whether all hosts can read habits in the log.
-    pub fn keeps_call_habits(&self) -> bool {
-        self.has(Feature::Tolls)
-    }
-
     /// Whether all hosts can read homes, formats and stops in the log.
     pub fn keeps_toll_stops(&self) -> bool {
         self.has(Feature::TollStops)
@@ -139,7 +134,7 @@ impl Compute {
         let is_enforced = settings.mode == EnforcementMode::Block
             && self.fraud_mode(&vps.profile, settings) == RuleMode::Enforce;
         let is_open = vps.profile.trunks() == Trunks::On && !vps.profile.is_home_only();
-        let home = self.home_country(vps).filter(|_| is_enforced && is_open && self.keeps_call_habits())?;
+        let home = self.home_country(vps).filter(|_| is_enforced && is_open)?;
         let mut after = vps.profile.clone();
         after.set(VpsOption::HomeOnly(true));
         after.set(VpsOption::HomeCountry(HomeCountry(Some(home))));

@@ -9,8 +9,8 @@
 //! only when the failback completes, and the former one keeps its volume as data left behind.
 
 use log_format::event::{
-    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef,
-    Privilege, Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, Whereabouts, WhereaboutsSet,
+    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef, Privilege,
+    Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, Whereabouts, WhereaboutsSet,
 };
 use log_format::ids::{HostId, PointId, VpsId};
 
@@ -164,11 +164,6 @@ impl Rules<'_> {
         let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
         if is_bound {
             return own;
-        }
-        if !self.compute.has(Feature::FailbackToAnyHost) {
-            let detail =
-                "a failback to another host than the server's needs version 0.2.0; upgrade all hosts";
-            return Err(Refused::Conflict("older_host", detail.to_owned()));
         }
         let store = self.compute.store_of(vps);
         let (with_room, any) = (

@@ -2,8 +2,8 @@
 //! in an archive, a pool, a repository, or the message of a site.
 
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Event, Feature, OwnRules, Point, ServerRemembered,
-    VpsOption, VpsSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, Point, ServerRemembered, VpsOption,
+    VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -25,7 +25,6 @@ impl Compute {
         let mut ids = Vec::from_iter(
             self.servers.keys().chain(self.deleted.keys()).chain(self.terms.remembered.keys()),
         );
-        ids.retain(|_| self.has(Feature::CustomerTerms));
         ids.sort();
         ids.dedup();
         let event = |id: &VpsId| {

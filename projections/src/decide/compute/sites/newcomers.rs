@@ -2,8 +2,8 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    Dataset, DatasetDefined, Feature, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention,
-    ServiceCheck, SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
+    Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention, ServiceCheck,
+    SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, VpsId};
 
@@ -200,7 +200,6 @@ impl Rules<'_> {
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
         let brought = self.bring_reachability((subject.id, &spec), &given, Origin::Manifest(original));
-        let original = original.filter(|_| self.compute.has(Feature::ImportOrigin));
         let mut events = self.add_server(spec, place, is_on, JobKind::Import)?;
         events.extend(brought);
         events.extend(original.map(|original| VpsImported { subject, original }.into()));

@@ -259,11 +259,6 @@ impl Compute {
         self.certificates.account.as_ref()
     }
 
-    /// Whether the log's level lets an authority choose the time of a renewal.
-    pub fn knows_renewal_windows(&self) -> bool {
-        self.has(Feature::Reachability)
-    }
-
     /// The console's certificates, and then those of servers.
     pub fn certificates(&self) -> impl Iterator<Item = Certificate<'_>> {
         self.certificates.all.iter().filter_map(|(owner, record)| self.certificate_with(owner, record))

@@ -38,7 +38,7 @@ impl Compute {
             self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
             self.is_new.get_or_insert(FIRST_LEVEL_OF_NEW_LOGS <= self.level);
-            if self.knows_returns() {
+            if self.has(Feature::Returns) {
                 self.revision += 1;
                 self.follow_addresses_of(enrolled.host, &enrolled.addresses);
             }

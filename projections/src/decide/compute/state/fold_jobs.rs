@@ -166,7 +166,10 @@ impl Compute {
                 self.jobs.entry(id).and_modify(|other| other.epoch = job.epoch.next().next());
             }
         }
-        if matches!(ending, JobOutcome::Cancelled(_)) && job.changes_host() && self.knows_fencing() {
+        if matches!(ending, JobOutcome::Cancelled(_))
+            && job.changes_host()
+            && self.has(Feature::GatewayFencing)
+        {
             // A failover that has given way to its source has cost nothing.
             self.servers.entry(vps).and_modify(|vps| vps.failovers.retain(|(at, _)| *at != job.started_at));
         }

@@ -181,11 +181,6 @@ impl Compute {
         &self.outages
     }
 
-    /// Whether hosts report the ends of outages, and the other things that only they see.
-    pub fn takes_observations(&self) -> bool {
-        self.has(Feature::Observations)
-    }
-
     /// The outages of a server within a month in which a partition had it, with the one that lasts.
     pub fn downtime(&self, month: Month, (partition, vps): (&str, VpsId), now: Timestamp) -> Downtime {
         let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(partition.to_owned(), vps)));
@@ -224,7 +219,7 @@ impl Compute {
             ComputeEvent::VpsPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
             ComputeEvent::VpsObserved(observed)
                 if matches!(observed.condition, Condition::Running(_))
-                    && !self.takes_observations()
+                    && !self.has(Feature::Observations)
                     && self.vps(observed.subject.id).is_some_and(|vps| vps.is_on) =>
             {
                 self.outages.end(observed.subject.id, at, &self.usage);
@@ -381,7 +376,7 @@ impl Compute {
                 let until = if is_over { at } else { self.outages.open_of(id)?.from };
                 self.outages.end(id, until, &self.usage);
             }
-            None if is_of_host && !self.takes_observations() => self.outages.end(id, at, &self.usage),
+            None if is_of_host && !self.has(Feature::Observations) => self.outages.end(id, at, &self.usage),
             None => {}
         }
         Some(())
@@ -389,7 +384,7 @@ impl Compute {
 
     /// An alert of a server's host shows an outage while it lasts.
     pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
-        let cause = AlertKind::of(alert)?.outage().filter(|_| self.takes_observations())?;
+        let cause = AlertKind::of(alert)?.outage().filter(|_| self.has(Feature::Observations))?;
         let id = self.vps(alert.servers.first()?.id).filter(|vps| vps.is_on)?.id;
         self.observe_outage(id, cause, alert.since, None);
         Some(())

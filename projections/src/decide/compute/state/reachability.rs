@@ -22,14 +22,6 @@ impl Vps {
 }
 
 impl Compute {
-    /// Settings that every host of the cluster can read.
-    pub fn for_every_host(&self, mut spec: VpsSpec) -> VpsSpec {
-        if !self.has(Feature::Reachability) {
-            spec.drop_reachability();
-        }
-        spec
-    }
-
     /// The settings in which this cluster has last granted a server forwards and names.
     pub(in crate::decide::compute) fn last_granted(&self, id: VpsId) -> Option<&VpsSpec> {
         let is_own =
@@ -40,7 +32,7 @@ impl Compute {
     }
 
     /// Takes forwards and names out of the settings in an event. So no copy of settings grants
-    /// them, and the event needs no newer host. The fold adds those that the server has.
+    /// them. The fold adds those that the server has.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events hold settings")]
     pub(in crate::decide::compute) fn leave_reachability_out(&self, event: &mut Event) {
         let Event::Compute(event) = event else { return };
@@ -49,9 +41,7 @@ impl Compute {
             ComputeEvent::VpsChanged(changed) => {
                 [&mut changed.before, &mut changed.after].into_iter().for_each(VpsSpec::drop_reachability);
             }
-            ComputeEvent::PointKept(kept)
-                if !self.has(Feature::Reachability) || self.shown_by(&kept.point).is_some() =>
-            {
+            ComputeEvent::PointKept(kept) if self.shown_by(&kept.point).is_some() => {
                 kept.point.profile.drop_reachability();
             }
             _ => {}

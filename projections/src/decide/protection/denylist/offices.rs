@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{BlockReason, DenylistEvent, Feature, PhonesSpared, Sanction, Scope};
+use log_format::event::{BlockReason, DenylistEvent, PhonesSpared, Sanction, Scope};
 use log_format::time::Timestamp;
 
 use super::{Due, Offence, dynamic_block};
@@ -32,12 +32,10 @@ pub(super) fn narrowed(
     let standing = |scope| model.standing.within(network_of(address, scope), at);
     let has_standing = |scope| standing(scope).next().is_some();
     let (site, site_scope) = (PhonesSpared::source_of(address), Scope::Prefix(SITE_PREFIX));
-    let is_in_level = Feature::BlocksAtSystems.is_in(model.level());
     let (source, scope) = match offence.scope {
         Scope::PortAtSystem(_) | Scope::AroundPhones => (offence.source, offence.scope),
         scope if !has_standing(scope) => (offence.source, scope),
-        Scope::Prefix(_) if !has_standing(site_scope) || !is_in_level => (site, site_scope),
-        scope if !is_in_level => (offence.source, scope),
+        Scope::Prefix(_) if !has_standing(site_scope) => (site, site_scope),
         Scope::AddressPort(port) => (address, Scope::PortAtSystem(port)),
         Scope::Address | Scope::Prefix(_) => (site, Scope::AroundPhones),
     };

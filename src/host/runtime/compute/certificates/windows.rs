@@ -60,7 +60,7 @@ impl RenewalWindowTask {
 
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.looks));
-        let settings = &views.compute.acme().filter(|_| views.compute.knows_renewal_windows())?.settings;
+        let settings = &views.compute.acme()?.settings;
         let all = views.compute.certificates().filter_map(|own| own.record.issued.as_ref());
         let all = Vec::from_iter(all.filter(|own| own.directory == settings.directory && now < own.renew_at));
         // An authority that finds each new certificate overdue causes no more than one order in that time.

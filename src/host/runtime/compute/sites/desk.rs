@@ -319,10 +319,7 @@ impl SiteDesk {
         let invalid = |detail: &str| Problem::new(ProblemCode::Invalid, detail);
         let is_usable = manifest.format <= Manifest::FORMAT
             && serde_json::to_vec(manifest).is_ok_and(|json| json.len() <= Manifest::MAX_BYTES);
-        let copy = found_copy(manifest, None).filter(|_| is_usable).map(|copy| FoundCopy {
-            spec: self.engines.host.views().compute.for_every_host(copy.spec),
-            ..copy
-        });
+        let copy = found_copy(manifest, None).filter(|_| is_usable);
         let copy =
             copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
         let copy = FoundCopy { vps: site.other_id(copy.vps), ..copy };
