@@ -1,11 +1,8 @@
 //! The leases that a host grants to its virtual servers.
 
-use std::time::Duration;
-
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
-use crate::EngineRequest;
 use crate::fencing::FencedServer;
 
 /// A change of leases. Its times are those of the machine's boot clock, so a request that comes
@@ -28,14 +25,4 @@ pub struct LeaseGrant {
     /// their ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fenced: Vec<FencedServer>,
-}
-
-impl LeaseGrant {
-    /// The request for a service that does not know grants, at this time of the boot clock. It has
-    /// no room for revoked leases, which then run out by themselves.
-    pub fn into_older_request(self, now: Duration) -> EngineRequest {
-        let left = Duration::from_millis(self.until_millis).saturating_sub(now);
-        let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
-        EngineRequest::Lease { millis, renewed: self.renewed, released: self.released }
-    }
 }

@@ -71,8 +71,7 @@ pub use self::vitals::{
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
-/// The version of this protocol. A service of version 1 does not know [`EngineRequest::Version`],
-/// and silently ignores unknown members.
+/// The version of this protocol. A host of 0.3.0 asks for it before it starts a server.
 pub const VERSION: u32 = 2;
 /// What [`EngineRequest::Check`] fails with if all is well, but an old volume is in the way.
 pub const VOLUME_IN_THE_WAY: &str = "an earlier volume of the server is in the way";
@@ -226,13 +225,6 @@ impl RunConfig {
     /// Detaches all network cards from their bridges, so that the server has no network.
     pub fn isolate(&mut self) {
         self.card.iter_mut().chain(&mut self.more_addresses).for_each(|own| own.bridge = None);
-    }
-
-    fn needs_version_2(&self) -> bool {
-        !self.options.is_empty()
-            || !self.more_addresses.is_empty()
-            || !self.name_servers.is_empty()
-            || self.cards().any(|card| card.number != 0 || card.has_nat || card.vlan.is_some())
     }
 }
 
@@ -407,17 +399,6 @@ pub enum EngineRequest {
         /// The snapshot to remove.
         point: PointId,
     },
-    /// Renews the lease of the virtual servers that another host could take over. When a lease runs
-    /// out, the service stops the server, and starts it again only under a new lease. Leases
-    /// outlive the service.
-    Lease {
-        /// The duration of the renewed leases from now, in milliseconds.
-        millis: u64,
-        /// The servers that get a new lease, each with the grace period of its stop in seconds.
-        renewed: Vec<(VpsId, u32)>,
-        /// The servers that no longer need a lease. Leases in neither list are unchanged.
-        released: Vec<VpsId>,
-    },
     /// Renews, releases and ends leases. The kernel unplugs a server when its lease ends, and the
     /// server runs on. Answered by [`EngineResponse::Leased`].
     LeaseFrom(LeaseGrant),
@@ -445,18 +426,6 @@ pub enum EngineRequest {
 }
 
 impl EngineRequest {
-    /// Whether this request uses a feature that a service of protocol version 1 lacks.
-    pub fn needs_version_2(&self) -> bool {
-        if let Self::Start(_, config)
-        | Self::TestBoot(_, config)
-        | Self::Check(Needs { definition: config, .. }) = self
-        {
-            return config.needs_version_2();
-        }
-        matches!(self, Self::Reconfigure(..))
-            || matches!(self, Self::MakeVolume { setup, .. } if !is_default(setup))
-    }
-
     /// The virtual server whose snapshots this request reads or adds to, if any.
     pub const fn snapshot_owner(&self) -> Option<VpsId> {
         if let Self::Check(Needs { vps, .. })

@@ -84,7 +84,7 @@ pub struct Work {
 pub struct Excused {
     /// A server ran twice after a forced takeover.
     pub forced: u64,
-    /// A server ran twice because an older engine service, which had to stop it, was dead.
+    /// A server ran twice because the engine service, which had to stop it, was dead.
     pub unwatched: u64,
     /// A rollback ended while it replaced a volume, so that its server may have none.
     pub interrupted_rollback: u64,
@@ -199,7 +199,7 @@ impl Site {
         (self.is_rough, self.checks.spares_unwatched) = (true, true);
         self.is_unattended = self.prng.chance(400);
         for engine in self.engines.values_mut() {
-            engine.is_older = self.prng.chance(100) && !self.phones.has_agents;
+            engine.lacks_classifier = self.prng.chance(100) && !self.phones.has_agents;
         }
     }
 

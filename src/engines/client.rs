@@ -48,8 +48,7 @@ impl Client {
         Self { copy_timeout, ..self }
     }
 
-    /// A client whose requests and transfers have this priority. An older service knows only the
-    /// usual one, and does the work at that.
+    /// A client whose requests and transfers have this priority.
     #[must_use]
     pub fn with_priority(&self, priority: Priority) -> Self {
         Self { priority, ..self.clone() }
@@ -70,30 +69,13 @@ impl Client {
     pub async fn order_with_progress(
         &self,
         order: EngineRequest,
-        mut report: impl FnMut(Progress),
+        report: impl FnMut(Progress),
     ) -> Result<EngineResponse, Problem> {
-        if order.needs_version_2() && self.version().await? < 2 {
-            let detail = format!(
-                "the engine service is older than this host, and would ignore settings of this server; {RESTART}"
-            );
-            return Err(Problem::new(ProblemCode::Missing, detail));
-        }
-        if self.priority == Priority::Background {
-            let answer = self.send_request(Request::BackgroundOrder(order.clone()), &mut report).await;
-            if !answer.as_ref().is_err_and(is_unknown_request) {
-                return answer;
-            }
-        }
-        self.send_request(Request::Order(order), report).await.map_err(advise_restart)
-    }
-
-    /// The version of the protocol that the service speaks.
-    pub async fn version(&self) -> Result<u32, Problem> {
-        match self.send_request(Request::Order(EngineRequest::Version), |_| {}).await {
-            Ok(EngineResponse::Version(version)) => Ok(version),
-            Err(problem) if !is_unknown_request(&problem) => Err(problem),
-            Ok(_) | Err(_) => Ok(1),
-        }
+        let request = match self.priority {
+            Priority::Usual => Request::Order(order),
+            Priority::Background => Request::BackgroundOrder(order),
+        };
+        self.send_request(request, report).await.map_err(advise_restart)
     }
 
     async fn send_request(
@@ -153,13 +135,9 @@ impl Client {
     }
 }
 
-pub(crate) fn is_unknown_request(problem: &Problem) -> bool {
-    problem.detail.starts_with(UNKNOWN_REQUEST)
-}
-
 /// Adds the remedy to a service's refusal of a request that it does not know.
 pub(crate) fn advise_restart(problem: Problem) -> Problem {
-    if !is_unknown_request(&problem) {
+    if !problem.detail.starts_with(UNKNOWN_REQUEST) {
         return problem;
     }
     Problem::new(problem.code, format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"))

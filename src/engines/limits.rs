@@ -46,7 +46,7 @@ impl Limits {
         }
     }
 
-    /// A server's recorded limits; `None` if an earlier version started it.
+    /// A server's recorded limits; `None` if none are recorded.
     pub(crate) fn read(place: &InstanceDir) -> Option<Self> {
         records::read(&place.folder.join(FILE)).ok()?
     }

@@ -418,7 +418,8 @@ impl Leases {
         effects: &mut Vec<Effect>,
     ) {
         // A request that gets no answer may still have started a lease.
-        let releases = std::mem::take(&mut self.releases).after(&grant);
+        self.releases = ConfirmedReleases::default();
+        let releases = ConfirmedReleases::after(&grant);
         self.phase = Phase::Granting(Sent { purpose, releases });
         grant.sequence = u64::try_from(at.now.as_nanos()).unwrap_or(u64::MAX);
         effects.push(Effect::Lease(EngineRequest::LeaseFrom(grant)));

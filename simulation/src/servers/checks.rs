@@ -33,7 +33,7 @@ impl<'a> Machines<'a> {
 pub(super) struct Checks {
     pub(super) model: Model,
     pub(super) work: Work,
-    /// Excuses a server that runs twice because its host is cut off, and an older engine service,
+    /// Excuses a server that runs twice because its host is cut off, and the engine service,
     /// which would have to stop it, is dead.
     pub(super) spares_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
@@ -209,7 +209,7 @@ impl Checks {
                 };
                 if self.forced.contains(&(*vps, *host)) {
                     self.work.excused.forced |= u64::from(is_twice());
-                } else if self.spares_unwatched && engine.is_older && !engine.is_up() {
+                } else if self.spares_unwatched && engine.lacks_classifier && !engine.is_up() {
                     self.work.excused.unwatched |= u64::from(is_twice());
                 } else {
                     let other = hosts.insert(*vps, *host);

@@ -62,8 +62,8 @@ pub(super) struct Engine {
     sequence: u64,
     /// A grant for whose answer no process waits, with its time of arrival.
     pub(super) late_grant: Option<(Duration, EngineRequest)>,
-    /// Whether the service is of a version that knows no grants.
-    pub(super) is_older: bool,
+    /// Whether the kernel cannot unplug servers, so that the service has to stop them.
+    pub(super) lacks_classifier: bool,
     /// Whether it fails to stop servers.
     pub(super) refuses_stops: bool,
     /// Whether it reports a start as failed, although the server runs.
@@ -155,34 +155,30 @@ impl Engine {
 
     /// Stops all servers for the machine's shutdown. Returns whether the service did so.
     pub(super) fn shut_down(&mut self) -> bool {
-        self.is_shutting_down = self.is_up() && !self.is_older;
+        self.is_shutting_down = self.is_up();
         if self.is_shutting_down {
             self.guests.clear();
         }
         self.is_shutting_down
     }
 
-    /// Applies a request about leases. An older service gets it in the older form, as in the
-    /// product.
-    pub(super) fn grant(
-        &mut self,
-        ceph: &mut Ceph,
-        request: EngineRequest,
-        now: Duration,
-    ) -> Result<EngineResponse, Problem> {
-        if let (EngineRequest::LeaseFrom(grant), true) = (&request, self.is_older) {
-            return self.finish(ceph, &grant.clone().into_older_request(now), now);
-        }
-        self.finish(ceph, &request, now)
-    }
-
-    fn apply_grant(&mut self, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
+    fn apply_grant(&mut self, grant: &LeaseGrant, now: Duration) -> Result<EngineResponse, Problem> {
         if grant.sequence < self.sequence {
             return Err(problem(ProblemCode::Fenced));
         }
         self.sequence = grant.sequence;
         self.leases.retain(|vps, _| !grant.released.contains(vps));
         let end = Duration::from_millis(grant.until_millis);
+        if self.lacks_classifier {
+            for (vps, grace_seconds) in &grant.renewed {
+                self.leases.insert(*vps, (end, Some(Duration::from_secs((*grace_seconds).into()))));
+            }
+            for vps in &grant.revoked {
+                let (end, _) = self.leases.entry(*vps).or_insert((now, Some(Duration::ZERO)));
+                *end = now.min(*end);
+            }
+            return Ok(EngineResponse::Leased { unplugs: false });
+        }
         self.leases.extend(grant.renewed.iter().map(|(vps, _)| (*vps, (end, None))));
         self.leases.extend(grant.revoked.iter().map(|vps| (*vps, (Duration::ZERO, None))));
         let renewed = grant.renewed.iter().map(|(vps, _)| vps).chain(&grant.released).chain(&grant.revoked);
@@ -321,8 +317,7 @@ impl Engine {
             | EngineRequest::ShutDown
             | EngineRequest::Archive(_)
             | EngineRequest::Repository(..)
-            | EngineRequest::Migration(MigrationRequest::Check(..))
-            | EngineRequest::Lease { .. } => Ok(()),
+            | EngineRequest::Migration(MigrationRequest::Check(..)) => Ok(()),
         }
     }
 
@@ -379,7 +374,7 @@ impl Engine {
                 let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&fence.epoch);
                 return Ok(EngineResponse::Arrived(self.arrived.get(&fence.vps).filter(is_own).map(|_| 1)));
             }
-            EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant),
+            EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
             EngineRequest::Check(needs) => {
                 let pool = &needs.definition.pool;
@@ -461,13 +456,6 @@ impl Engine {
             }
             EngineRequest::DropSnapshot { vps, pool, point } => {
                 self.drop_snapshot(ceph, (pool.clone(), *vps, *point))?
-            }
-            EngineRequest::Lease { millis, renewed, released } => {
-                self.leases.retain(|vps, _| !released.contains(vps));
-                let end = now + Duration::from_millis(*millis);
-                let lease =
-                    |(vps, grace): &(VpsId, u32)| (*vps, (end, Some(Duration::from_secs((*grace).into()))));
-                self.leases.extend(renewed.iter().map(lease));
             }
         }
         Ok(EngineResponse::Done)

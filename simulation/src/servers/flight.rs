@@ -87,7 +87,7 @@ impl Site {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= around.now)
         {
-            let _unheard = engine.grant(&mut self.ceph, request, around.now);
+            let _unheard = engine.finish(&mut self.ceph, &request, around.now);
         }
         let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
         for mut flight in late.unwrap_or_default() {

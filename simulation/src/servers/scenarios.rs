@@ -31,7 +31,7 @@ const SCENARIOS: &[Scenario] = named![
     a_new_leader_counts_from_its_election,
     a_frozen_host_gets_no_lease_from_an_old_answer,
     a_target_starts_no_server_before_its_renewal,
-    an_older_engine_service_keeps_the_old_wait,
+    a_host_that_cannot_unplug_is_given_the_grace_period,
     a_stop_in_order_keeps_servers_on_for_the_long_lease,
     a_stop_without_a_majority_gets_no_long_lease,
     a_long_lease_ends_when_its_host_is_back,
@@ -218,8 +218,8 @@ fn a_target_starts_no_server_before_its_renewal(scene: &mut Scene) -> Checked {
     scene.expect_after(25, Some(VAULT))
 }
 
-fn an_older_engine_service_keeps_the_old_wait(scene: &mut Scene) -> Checked {
-    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.is_older = true);
+fn a_host_that_cannot_unplug_is_given_the_grace_period(scene: &mut Scene) -> Checked {
+    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
     scene.strike(HOME, Blow::PowerCut, 1);
     let change = VpsChange { grace_seconds: Some(30), ..VpsChange::default() };
     scene.settle(ComputeCommand::Change(scene.pbx, change, Vec::new()))?;

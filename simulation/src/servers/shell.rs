@@ -185,7 +185,7 @@ impl Site {
             let unreachable = || Err(problem(ProblemCode::EnginesUnreachable));
             reconciler.leases.granted(
                 *at,
-                engine.map_or_else(unreachable, |engine| engine.grant(&mut self.ceph, request, at.now)),
+                engine.map_or_else(unreachable, |engine| engine.finish(&mut self.ceph, &request, at.now)),
                 effects,
             );
         }
@@ -295,16 +295,12 @@ impl Site {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));
             }
-            // An older service counts a lease from its arrival, which the wait of a takeover allows
-            // for only up to its margin.
-            Effect::Lease(request)
-                if !engine.is_up() || (!engine.is_older && self.is_rough && self.prng.chance(50)) =>
-            {
+            Effect::Lease(request) if !engine.is_up() || (self.is_rough && self.prng.chance(50)) => {
                 let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
                 shell.grant = Some((at.now + delay, request));
             }
             Effect::Lease(request) => {
-                reconciler.leases.granted(*at, engine.grant(&mut self.ceph, request, at.now), effects)
+                reconciler.leases.granted(*at, engine.finish(&mut self.ceph, &request, at.now), effects)
             }
             Effect::Report(report) => {
                 if self.is_rough && self.prng.chance(300) {

@@ -111,7 +111,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     // The secrets are printed before the wait, which may fail.
     match format {
         Format::Json => output::indented(&added),
-        Format::Text => print_added(name, &added, host)?,
+        Format::Text => print_added(&added, host)?,
     }
     let Some(task) = task.map(|id| tasks::wait_until_task_ends(host, id)).transpose()? else { return Ok(()) };
     match format {
@@ -120,9 +120,8 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     }
 }
 
-fn print_added(typed: &str, added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
-    // An older host does not answer with the name.
-    let name = if added.name.is_empty() { typed } else { &added.name };
+fn print_added(added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
+    let name = &added.name;
     println!("added customer {name}");
     if let Some(admin) = &added.admin {
         let mailed = if admin.mailed { ", which is also in a mail" } else { "" };

@@ -67,7 +67,7 @@ pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Fai
     let path = format!("{}/history?step={step}", resource_path("vps", &vps.name));
     let history: WithItems<VpsFigures, VpsHistory> = get(&vps.host, &path)?;
     if !history.rest.complete {
-        let why = "the history is unknown: the server's host does not answer, or has an older version";
+        let why = "the history is unknown: the server's host does not answer";
         return Err(anyhow::anyhow!(why).into());
     }
     HISTORY_TABLE.print(&history.items, *format);
@@ -77,10 +77,7 @@ pub(super) fn history(History { vps, step, format }: &History) -> Result<(), Fai
 pub fn load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let load: Received<HostLoad> = get(host, &format!("{}/load", resource_path("hosts", name)))?;
     if *load == HostLoad::default() {
-        return Err(anyhow::anyhow!(
-            "the load is unknown: the host does not answer, or has an older version"
-        )
-        .into());
+        return Err(anyhow::anyhow!("the load is unknown: the host does not answer").into());
     }
     match format {
         Format::Json => output::indented(&load),

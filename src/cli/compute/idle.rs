@@ -4,13 +4,10 @@ use api_types::Time;
 use api_types::compute::{PostWhenIdle, TaskStep, VpsTask};
 use clap::Args;
 use projections::decide::MAX_DEADLINE_SECONDS;
-use serde::Deserialize;
 
 use super::{format_time, tasks};
 use crate::address::seconds;
-use crate::ask::get;
 use crate::print::counted;
-use crate::{Failure, Host};
 
 /// What a command adds about a server whose wait has ended at the deadline.
 pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
@@ -44,23 +41,9 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// It names the choice, since a host of an older version has another default.
+    /// It names the choice, since a host of 0.3.0 has another default.
     pub(super) const fn form(self) -> PostWhenIdle {
         PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }
-    }
-
-    /// An older host ignores the body of a restart and of a failback, and would cut the calls.
-    pub(super) fn need_support(self, host: &Host, vps_path: &str) -> Result<(), Failure> {
-        /// A host that can wait for calls also tells a server's priority.
-        #[derive(Deserialize)]
-        struct Support {
-            priority: Option<u32>,
-        }
-        if self.when_idle && get::<Support>(host, &format!("{vps_path}?usage=false"))?.priority.is_none() {
-            let advice = "the host runs an older version, which lacks --when-idle; upgrade it first";
-            return Err(Failure::Refused(advice.to_owned()));
-        }
-        Ok(())
     }
 }
 

@@ -154,10 +154,6 @@ fn exposed_in_words(name: &str, visits: &VpsPortVisits) -> Option<String> {
 
 /// What the filter of a server has seen; `None` if that is unknown.
 pub(super) fn visits_of(host: &Host, vps: &Vps) -> Option<VpsPortVisits> {
-    // An older host has no rules, and does not know the request.
-    if matches!(vps.ports.others, OtherPorts::Other(_)) {
-        return None;
-    }
     get::<VpsPorts>(host, &path_of(&vps.id)).ok()?.visits
 }
 

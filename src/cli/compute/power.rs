@@ -4,7 +4,7 @@ use api_types::compute::{PostVpsStop, ServerState, VpsTaskStarted};
 
 use super::idle::{self, Gap, WhenIdle};
 use super::vps::VpsWaitArguments;
-use super::{NameArguments, resource_path, shown, submit_empty};
+use super::{NameArguments, shown, submit_empty};
 use crate::Failure;
 use crate::ask::send;
 
@@ -29,8 +29,7 @@ pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle
 
 /// A server that is switched off is only started, which needs no task.
 pub(super) fn restart(target: &VpsWaitArguments, idle: Gap) -> Result<(), Failure> {
-    let NameArguments { name, host } = &target.vps;
-    idle.need_support(host, &resource_path("vps", name))?;
+    let host = &target.vps.host;
     let answer: VpsTaskStarted = send(host, "POST", &target.path("restart"), &idle.form())?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");

@@ -45,7 +45,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 12> = Table {
                 .map_or_else(|| plain(vps.state.as_str()), |site| format!("{}, at site {site}", vps.state)),
             plain(&vps.host.name),
             plain(vps.engine.as_str()),
-            format_addresses(vps.address.as_ref(), all_addresses(vps)),
+            format_addresses(all_addresses(vps)),
             text_or_empty(vps.mac.as_ref()),
             bytes_in_words(vps.memory_bytes),
             super::service::phones_cell(&vps.service),
@@ -108,13 +108,9 @@ fn all_addresses(vps: &Vps) -> impl Iterator<Item = &String> {
     vps.nics.iter().flat_map(|card| &card.addresses).map(|own| &own.address)
 }
 
-/// Joins a server's addresses for one table cell. An older host reports only the primary address.
-pub(super) fn format_addresses<'a>(
-    primary: Option<&String>,
-    all: impl Iterator<Item = &'a String>,
-) -> String {
-    let all: Vec<_> = all.map(|address| plain(address)).collect();
-    if all.is_empty() { text_or_empty(primary) } else { all.join(",") }
+/// Joins a server's addresses for one table cell.
+pub(super) fn format_addresses<'a>(all: impl Iterator<Item = &'a String>) -> String {
+    Vec::from_iter(all.map(|address| plain(address))).join(",")
 }
 
 /// The output rows for a server's network. With several addresses, each network card gets a row.
@@ -400,11 +396,9 @@ pub(super) fn format_location(vps: &Vps) -> String {
     };
     let card = match &vps.address {
         None => "without a network".to_owned(),
-        Some(primary) => format!(
-            "at {}, MAC {}",
-            format_addresses(Some(primary), all_addresses(vps)).replace(',', ", "),
-            format_mac(vps)
-        ),
+        Some(_) => {
+            format!("at {}, MAC {}", format_addresses(all_addresses(vps)).replace(',', ", "), format_mac(vps))
+        }
     };
     format!("{} {does} on {} {card}{but}", plain(&vps.name), plain(&vps.host.name))
 }

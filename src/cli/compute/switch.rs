@@ -145,7 +145,6 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Failback { name, idle, caller: Caller { host, wait }, .. } => {
             let name = name.as_deref().unwrap_or_default();
-            idle.need_support(host, &resource_path("vps", name))?;
             move_to_other_host(host, name, "failback", &idle.form(), *wait)
         }
         Command::Takeover { all_of: Some(of), to, reason, force, caller: Caller { host, wait }, .. } => {

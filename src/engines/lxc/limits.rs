@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use engine_protocol::Fill;
-use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
+use log_format::event::Problem;
 
 use super::Container;
 use super::cgroup::Cgroups;
@@ -102,22 +102,12 @@ pub(crate) fn processes(place: &InstanceDir) -> Option<Fill> {
     Some(Fill { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
 }
 
-/// Gives a running container its recorded limits. One that an earlier version started gets the
-/// defaults, with room for twice the processes that it has.
+/// Gives a running container its recorded limits.
 pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
+    let Some(limits) = Limits::read(place) else { return Ok(()) };
     let container = Container::find(place);
     let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else { return Ok(()) };
     let (pids, memory) = (Cgroup::of(&cgroups, "pids")?, Cgroup::of(&cgroups, "memory")?);
-    let limits = Limits::read(place).unwrap_or_else(|| {
-        let (count, memory_bytes) = (pids.number("pids.current").unwrap_or(0), memory.memory_limit());
-        let processes = pids.number(PROCESS_FILE).unwrap_or(u64::from(DEFAULT_PROCESSES).max(2 * count));
-        Limits {
-            memory_bytes,
-            swap_bytes: VpsOption::swap_limit(&[], memory_bytes),
-            processes: processes.try_into().unwrap_or(DEFAULT_PROCESSES),
-            ..Limits::default()
-        }
-    });
     let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
     let protected = limits.memory_bytes / PROTECTED_MEMORY_DIVISOR;
     set_if_present(&memory.folder.join("memory.low"), &protected.to_string());

@@ -76,7 +76,7 @@ impl PortFiles<'_> {
         self.0.join(FOLDER).join(name)
     }
 
-    /// `None` for a server that does not run, or that an earlier version has started.
+    /// `None` for a server that does not run.
     pub(crate) fn settings(self) -> Option<Settings> {
         records::read(&self.path(SETTINGS)).ok()?
     }
@@ -158,18 +158,6 @@ impl PortFiles<'_> {
         records::remove(&self.path(ERRORS)).doing("remove a file of the last run")?;
         let forget = |number| records::provide(&self.path(&format!("{number}.port")), b"");
         self.numbers("port").into_iter().try_for_each(forget)
-    }
-
-    /// Matches the cards that have no port with the ports that the script has not seen, in order.
-    pub(crate) fn adopt(self, settings: &Settings, found: &[&Link], links: &[Link]) -> Result<(), Problem> {
-        let known = self.ports(links);
-        for (card, port) in settings.cards.iter().zip(found) {
-            let is_known = known.iter().any(|other| other.number == port.number);
-            if !is_known && self.port(card.number, links).is_none() {
-                records::provide(&self.path(&format!("{}.port", card.number)), port.name.as_bytes())?;
-            }
-        }
-        Ok(())
     }
 
     /// Puts the port of a card into a bridge. The port is down until it has its VLAN and its rules.

@@ -44,15 +44,12 @@ impl Agent {
     pub(crate) fn find(place: &InstanceDir) -> Result<Self, Problem> {
         let machine =
             Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
-        match is_listening(&machine)? {
-            Some(true) => Ok(Self(machine)),
-            Some(false) => Err(invalid(
+        if !is_listening(&machine)? {
+            return Err(invalid(
                 "no guest agent runs in the machine; install qemu-guest-agent there, or use SSH or the serial console",
-            )),
-            None => {
-                Err(invalid("an earlier version has started the machine, without a guest agent; restart it"))
-            }
+            ));
         }
+        Ok(Self(machine))
     }
 
     /// Sends a command. The inner error is the agent's refusal. The port takes one connection at a
@@ -87,11 +84,11 @@ pub(crate) fn refusal(why: &str) -> Problem {
     ))
 }
 
-/// Whether a program in the guest has opened the agent's port; `None`: there is no such port.
-fn is_listening(machine: &Machine) -> Result<Option<bool>, Problem> {
+/// Whether a program in the guest has opened the agent's port.
+fn is_listening(machine: &Machine) -> Result<bool, Problem> {
     let all = machine.ask("query-chardev", json!({}))?;
     let port = items(&all).find(|one| one.get("label") == Some(&json!("agent")));
-    Ok(port.map(|port| port.get("frontend-open") == Some(&json!(true))))
+    Ok(port.is_some_and(|port| port.get("frontend-open") == Some(&json!(true))))
 }
 
 /// A socket whose reads fail from a given time on, however the bytes trickle in.
@@ -205,7 +202,7 @@ pub(super) fn while_frozen(
 ) -> Result<(), Problem> {
     // A frozen guest refuses a second freeze, which would look as if it had frozen nothing.
     thaw(machine)?;
-    if is_listening(machine) != Ok(Some(true)) || machine.state().pause.is_some() {
+    if is_listening(machine) != Ok(true) || machine.state().pause.is_some() {
         return work();
     }
     let (marker, vps) = (machine.place.folder.join(FROZEN_MARKER), machine.place.vps);
@@ -236,7 +233,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     }
     // A freeze outlives the agent that has made it.
     let answer = match is_listening(machine) {
-        Ok(Some(false)) => Err(io::Error::other("it does not run")),
+        Ok(false) => Err(io::Error::other("it does not run")),
         _ => Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
     };
     answer.and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug())))).map_err(|error| {

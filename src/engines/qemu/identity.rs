@@ -111,13 +111,6 @@ pub(crate) fn note(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
     })
 }
 
-/// Whether the file tells nothing that a host of version 0.1.0, which refuses it in a live move,
-/// would not assume.
-pub(crate) fn is_implied(place: &InstanceDir, volume: &Path) -> bool {
-    Record::read(volume)
-        .is_ok_and(|record| record.cpu_model.is_none() && record.id == Some(place.vps.to_string()))
-}
-
 /// The machine type and the processor for a start. A host that lacks the type takes its newest for
 /// this run, since a failover must not depend on it.
 pub(super) fn settle(

@@ -3,12 +3,10 @@
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use log_format::event::Problem;
-use serde_json::json;
-
 use super::{Machine, qmp};
 use crate::engine::InstanceDir;
 use crate::problem::{IoContext, invalid};
+use log_format::event::Problem;
 
 const SOCKET: &str = "screen.sock";
 /// How long QEMU may take to accept a connection, or what a user types.
@@ -23,10 +21,7 @@ pub(super) fn arguments() -> [String; 4] {
 
 /// A connection that speaks the protocol of VNC, without a password.
 pub(crate) fn open(place: &InstanceDir) -> Result<UnixStream, Problem> {
-    let machine = Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
-    if machine.ask("query-vnc", json!({}))?.get("enabled") != Some(&json!(true)) {
-        return Err(invalid("an earlier version has started the machine, without a screen; restart it"));
-    }
+    Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
     let socket = qmp::open(&place.folder.join(SOCKET), TIMEOUT).doing("open the screen")?;
     socket.set_read_timeout(None).doing("open the screen").map(|()| socket)
 }

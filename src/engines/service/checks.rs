@@ -6,7 +6,6 @@ mod routing;
 mod setup;
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
 
 use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
@@ -20,7 +19,6 @@ use crate::guest::time_zone;
 use crate::problem::{invalid, quoted};
 
 const MAX_GRACE_SECONDS: u32 = 600;
-const MAX_LEASE: Duration = Duration::from_secs(24 * 3_600);
 const MEMORY_BYTES: std::ops::RangeInclusive<u64> = 4 << 20..=64 << 40;
 /// The most characters in a host name: the limit of DNS for one label.
 const MAX_HOST_NAME: usize = 63;
@@ -61,7 +59,6 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
-        EngineRequest::Lease { millis, renewed, .. } => check_lease(*millis).and(check_renewed(renewed)),
         EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_renewed(renewed),
         EngineRequest::Counters(servers) if servers.len() > MAX_QUESTIONS => {
             Err(invalid(format!("a host asks about at most {MAX_QUESTIONS} servers at once")))
@@ -99,13 +96,6 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::IsUnchanged(..)
         | EngineRequest::DropSnapshot { .. } => Ok(()),
     }
-}
-
-fn check_lease(millis: u64) -> Result<(), Problem> {
-    if Duration::from_millis(millis) > MAX_LEASE {
-        return Err(invalid(format!("a lease of {millis} ms is longer than a day")));
-    }
-    Ok(())
 }
 
 fn check_renewed<Server>(renewed: &[(Server, u32)]) -> Result<(), Problem> {

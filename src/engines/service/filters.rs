@@ -18,7 +18,7 @@ use crate::network::filter::reports::Noticed;
 use crate::network::filter::rules::{self, CardId, PortRules, Table};
 use crate::network::filter::settings::Settings;
 use crate::network::filter::{self, PortFiles, visits};
-use crate::network::netlink::{self, Link};
+use crate::network::netlink;
 use crate::network::{ports, resets};
 use crate::problem::IoContext;
 use crate::program;
@@ -86,12 +86,9 @@ impl Filters {
     pub(super) fn follow(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
         filter::check(definition)?;
         let (state, files) = (held(&self.state), PortFiles(&place.folder));
-        let old = files.settings().unwrap_or_else(|| Settings::adopted(definition));
+        let old = files.settings().unwrap_or_else(|| Settings::of(definition));
         let new = old.following(definition);
         let links = netlink::links().doing("list the host's interfaces")?;
-        if old.is_adopted {
-            self.saved(&state.isolation, place, old.clone())?.adopt_ports(&links)?;
-        }
         // A port gets its VLAN when it is attached, which follows for every port without a bridge.
         for card in &new.cards {
             let has_moved = old.cards.iter().any(|old| old.number == card.number && old.vlan != card.vlan);
@@ -277,7 +274,6 @@ impl Filters {
         let kernel = Kernel::read(&self.table)?;
         let mut wanted = Vec::new();
         for server in servers {
-            server.adopt_ports(&kernel.links)?;
             let port = |rules: &PortRules| server.files().port(rules.card.number, &kernel.links);
             wanted.extend(server.cards.iter().filter_map(|rules| Some((choose(rules), port(rules)?))));
         }
@@ -292,12 +288,5 @@ impl Server {
 
     fn save(&self) -> Result<(), Problem> {
         self.files().save(&self.settings, &self.cards)
-    }
-
-    /// Finds the ports of a server that an earlier version has started, also after its reboot.
-    fn adopt_ports(&self, links: &[Link]) -> Result<(), Problem> {
-        let guest = self.settings.is_adopted.then(|| guest(&self.place)).flatten();
-        let found = guest.and_then(|guest| guest.ports(links).ok()).unwrap_or_default();
-        if found.is_empty() { Ok(()) } else { self.files().adopt(&self.settings, &found, links) }
     }
 }

@@ -48,7 +48,7 @@ pub(super) enum Expiry {
 
 /// The changes of one request. A server in several lists counts as being in the last of them.
 pub(super) struct Change<'a> {
-    /// When the host made the request, by the boot clock; `None` for the request `Lease`.
+    /// When the host made the request, by the boot clock; `None` if no host made it.
     pub(super) sequence: Option<Duration>,
     pub(super) end: Duration,
     pub(super) expiry: Expiry,

@@ -33,25 +33,6 @@ pub(super) struct Renewals {
 }
 
 impl Service {
-    /// The request `Lease`, at whose end the watchdog stops a server.
-    pub(super) fn lease(
-        self: &Arc<Self>,
-        length: Duration,
-        renewed: &[(VpsId, u32)],
-        released: &[VpsId],
-    ) -> Result<(), Problem> {
-        let (end, expiry) = (since_boot() + length, Expiry::Stop);
-        self.change_leases(&Change {
-            sequence: None,
-            end,
-            expiry,
-            released,
-            renewed,
-            revoked: &[],
-            fenced: &[],
-        })
-    }
-
     pub(super) fn lease_from(self: &Arc<Self>, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
         let LeaseGrant { sequence, until_millis, renewed, released, revoked, fenced } = grant;
         let (made, end, now) =

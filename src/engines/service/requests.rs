@@ -102,9 +102,6 @@ impl Service {
             EngineRequest::Snapshot(fence, point) => self.snapshot(fence, point, context).map(done),
             EngineRequest::IsUnchanged(fence, point, round) => self.is_unchanged(fence, point, round),
             EngineRequest::DropSnapshot { vps, pool, point } => self.drop_point(vps, &pool, point).map(done),
-            EngineRequest::Lease { millis, renewed, released } => {
-                self.lease(Duration::from_millis(millis), &renewed, &released).map(done)
-            }
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),

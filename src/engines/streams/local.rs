@@ -9,7 +9,7 @@ use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
 use super::timed_out;
-use crate::client::{Client, is_unknown_request};
+use crate::client::{Client, advise_restart};
 use crate::wire::{Request, Side};
 
 pub(super) fn unreachable(error: io::Error) -> Problem {
@@ -45,14 +45,11 @@ pub(super) async fn open(
     side: Side,
     request: &TransferRequest,
 ) -> Result<UnixStream, Problem> {
-    if client.priority == Priority::Background {
-        let opened = client.open_stream(&Request::BackgroundStream(side, request.clone())).await;
-        let opened = opened.map_err(unreachable)?;
-        if !opened.as_ref().is_err_and(is_unknown_request) {
-            return opened;
-        }
-    }
-    client.open_stream(&Request::Stream(side, request.clone())).await.map_err(unreachable)?
+    let request = match client.priority {
+        Priority::Usual => Request::Stream(side, request.clone()),
+        Priority::Background => Request::BackgroundStream(side, request.clone()),
+    };
+    client.open_stream(&request).await.map_err(unreachable)?.map_err(advise_restart)
 }
 
 /// Notices a transfer that has stalled.

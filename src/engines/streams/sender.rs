@@ -125,14 +125,6 @@ fn connection_lost(error: io::Error) -> Problem {
 }
 
 impl Sender<'_> {
-    /// Rewords an error in which a target of an earlier version names itself by its host number.
-    fn without_host_number(&self, problem: Problem) -> Problem {
-        match problem.detail.strip_prefix(&format!("target {}:", self.request.to_host)) {
-            Some(room) => Problem::new(problem.code, format!("the target has{room}")),
-            None => problem,
-        }
-    }
-
     /// Reads the target's messages, up to its last one.
     async fn read_target_messages(
         &self,
@@ -163,7 +155,7 @@ impl Sender<'_> {
                         rate: self.meter.overall_rate(),
                     });
                 }
-                (Some(Message::Failed(problem)), _) => return Err(self.without_host_number(problem)),
+                (Some(Message::Failed(problem)), _) => return Err(problem),
                 _ => return Err(connection_lost(frame::out_of_turn())),
             }
             self.watchdog.progress();

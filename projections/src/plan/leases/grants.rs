@@ -11,10 +11,6 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Compute, Job, Vps};
 
-/// How many times in a row the engine service must confirm the same release. An older service may
-/// apply a delayed renewal after the first release, and would stop the server at its end.
-const REQUIRED_CONFIRMATIONS: u8 = 3;
-
 /// What happens to the lease of each server of a host.
 #[derive(Debug, Default)]
 pub(super) struct Lists {
@@ -125,28 +121,20 @@ impl Lists {
     }
 }
 
-/// The servers whose leases the last confirmed grant released while it renewed none, and how many
-/// such grants were confirmed in a row.
+/// The servers whose leases the last confirmed grant released; `None` if it renewed any.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ConfirmedReleases {
-    servers: Vec<VpsId>,
-    times: u8,
-}
+pub(super) struct ConfirmedReleases(Option<Vec<VpsId>>);
 
 impl ConfirmedReleases {
-    /// The state once the engine service has confirmed this grant.
-    pub(super) fn after(self, grant: &LeaseGrant) -> Self {
-        let times = if grant.released == self.servers { self.times.saturating_add(1) } else { 1 };
-        if grant.renewed.is_empty() {
-            Self { servers: grant.released.clone(), times }
-        } else {
-            Self::default()
-        }
+    /// The state once the engine service has confirmed this grant. From then on it refuses the
+    /// renewals that were made before.
+    pub(super) fn after(grant: &LeaseGrant) -> Self {
+        Self(grant.renewed.is_empty().then(|| grant.released.clone()))
     }
 
     /// Whether a grant with these lists would only repeat a release that is certain.
     pub(super) fn cover(&self, lists: &Lists) -> bool {
-        REQUIRED_CONFIRMATIONS <= self.times && lists.renewed.is_empty() && lists.released() == self.servers
+        lists.renewed.is_empty() && self.0 == Some(lists.released())
     }
 }
 
@@ -155,19 +143,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_release_confirmed_three_times_in_a_row_ends_the_grants() {
+    fn only_a_confirmed_release_of_the_same_servers_ends_the_grants() {
         let [one, two] = [1, 2].map(|byte| VpsId::new([byte; 16]));
         let lists = |renewed, free| Lists { renewed, free, ..Lists::default() };
-        let release = &|| lists(vec![], vec![one]);
-        let (other, renewal) = (&|| lists(vec![], vec![one, two]), &|| lists(vec![(two, 60)], vec![one]));
-        let after = |all: &[&dyn Fn() -> Lists]| {
-            let grants = all.iter().map(|lists| lists().into_grant(Duration::ZERO, 0));
-            grants.fold(ConfirmedReleases::default(), |known, grant| known.after(&grant))
-        };
-        let certain = after(&[release, release, release]);
-        assert_eq!([release(), other(), renewal()].map(|next| certain.cover(&next)), [true, false, false]);
-        assert!(!after(&[renewal, renewal, renewal]).cover(&renewal()));
-        assert!(!after(&[release, release, release, other, release, release]).cover(&release()));
-        assert!(!after(&[release, release, release, renewal, release, release]).cover(&release()));
+        let release = || lists(vec![], vec![one]);
+        let renewal = || lists(vec![(two, 60)], vec![one]);
+        let after = |lists: Lists| ConfirmedReleases::after(&lists.into_grant(Duration::ZERO, 0));
+        assert!(after(release()).cover(&release()));
+        assert!(!after(release()).cover(&lists(vec![], vec![one, two])));
+        assert!(!after(release()).cover(&renewal()));
+        assert!(!after(renewal()).cover(&release()));
+        assert!(!ConfirmedReleases::default().cover(&lists(vec![], vec![])));
     }
 }

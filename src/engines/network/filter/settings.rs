@@ -36,8 +36,6 @@ pub(crate) struct Settings {
     pub(crate) cards: Vec<Card>,
     /// The addresses that a container is about to lose, or that a machine gets at its next start.
     more_addresses: Vec<IpNet>,
-    /// Whether an earlier version has started the server, so that LXC runs no script for its ports.
-    pub(crate) is_adopted: bool,
 }
 
 /// A [`numbering::Prefix`]. It is stored, since the rules are written again every few seconds.
@@ -89,21 +87,13 @@ impl Settings {
             ports: VpsOption::ports(options).cloned().unwrap_or_default(),
             cards: definition.cards().filter_map(card).collect(),
             more_addresses: Vec::new(),
-            is_adopted: false,
         }
-    }
-
-    /// The settings of a server that an earlier version has started. That version had no VLANs.
-    pub(crate) fn adopted(definition: &RunConfig) -> Self {
-        let mut settings = Self { is_adopted: true, ..Self::of(definition) };
-        settings.cards.iter_mut().for_each(|card| card.vlan = None);
-        settings
     }
 
     /// The settings with which a running server follows a new definition. A container keeps its old
     /// addresses until this is applied a second time.
     pub(crate) fn following(&self, definition: &RunConfig) -> Self {
-        let mut new = Self { is_adopted: self.is_adopted, ..Self::of(definition) };
+        let mut new = Self::of(definition);
         let other_cards = match definition.engine {
             EngineKind::Qemu => std::mem::replace(&mut new.cards, self.cards.clone()),
             EngineKind::Lxc => self.cards.clone(),

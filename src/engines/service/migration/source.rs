@@ -14,13 +14,12 @@ use crate::engine::InstanceDir;
 use crate::problem::IoContext;
 use crate::process::millis;
 use crate::qemu::migration::{self, Mark, Side};
-use crate::qemu::{agent, hardware, identity};
+use crate::qemu::{agent, hardware};
 use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
 use crate::service::{Service, guest};
 use crate::stores::parts_of;
-use crate::volume::IDENTITY;
 
 impl Service {
     pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
@@ -37,7 +36,7 @@ impl Service {
             let (check, patiently) = (|| link.check(), || Ok(()));
             pumps.start(disk, memory)?;
             link.send(&Message::Hardware(Box::new(hardware)))?;
-            send_files(link, &place, &volume)?;
+            send_files(link, &volume)?;
             link.expect(&Message::Ready, &patiently)?;
             let mut its_disk = Some(its_disk);
             if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&place)) {
@@ -63,10 +62,8 @@ fn is_in_shared_pool(place: &InstanceDir) -> bool {
     hardware::started_with(place).is_some_and(|definition| parts_of(&definition.pool).is_some())
 }
 
-fn send_files(link: &Link<'_>, place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
-    for name in
-        hardware::FILES.into_iter().filter(|name| *name != IDENTITY || !identity::is_implied(place, volume))
-    {
+fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
+    for name in hardware::FILES {
         let file = match records::open_regular_file(&volume.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             opened => opened.doing(format_args!("read the machine's {name}"))?,

@@ -62,8 +62,23 @@ fn revoke(host: &Host, number: u8) {
     send(host, LeaseGrant { revoked: vec![vps(number)], ..grant(HOUR, &[]) });
 }
 
-fn release(host: &Host, number: u8) {
-    send(host, LeaseGrant { released: vec![vps(number)], ..grant(HOUR, &[]) });
+pub(crate) fn release(host: &Host, number: u8) {
+    host.ok(EngineRequest::LeaseFrom(LeaseGrant { released: vec![vps(number)], ..grant(HOUR, &[]) }));
+}
+
+/// A lease for one server, whether the kernel or the watchdog will end it.
+pub(crate) fn lease(length: Duration, number: u8, grace_seconds: u32) -> EngineRequest {
+    EngineRequest::LeaseFrom(LeaseGrant { renewed: vec![(vps(number), grace_seconds)], ..grant(length, &[]) })
+}
+
+/// Takes the script for its ports from a running container. For as long as that runs, the service
+/// cannot promise to unplug servers, and stops them as on a kernel without the classifier.
+pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
+    host.kill_service();
+    let path = host.client.directory().join(format!("servers/{}/config", vps(number)));
+    let config = fs::read_to_string(&path).unwrap();
+    fs::write(path, config.replace("lxc.net.0.script.up", "# none")).unwrap();
+    host.start_engine_service(&[]);
 }
 
 fn host_with(servers: &[u8]) -> Host {
@@ -231,14 +246,6 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     // A server without a lease gets an ended one.
     revoke(&host, 1);
     is_unplugged(&host);
-
-    // The older request takes the deadline away, and gives the server back to the watchdog.
-    let older = |millis| EngineRequest::Lease { millis, renewed: vec![(vps(1), 60)], released: Vec::new() };
-    host.ok(older(3_600_000));
-    is_plugged(&host);
-    assert_eq!(classifiers(&host), 0);
-    host.ok(older(0));
-    wait_until("the watchdog stops it", || host.running().is_empty());
 }
 
 #[test]
@@ -266,8 +273,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
 fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     need_root!();
     let mut host = host_with(&[1, 2]);
-    let folder = |number| host.client.directory().join(format!("servers/{}", vps(number)));
-    let (first, second) = (folder(1), folder(2));
+    let first = host.client.directory().join(format!("servers/{}", vps(1)));
     host.start(1);
     host.start(2);
     host.kill_service();
@@ -275,10 +281,9 @@ fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     let script = fs::read_to_string(first.join("port-up")).unwrap();
     fs::write(first.join("port-up"), script.split_once("[ -e lease ]").unwrap().0).unwrap();
     host.run(&format!("tc qdisc add dev {} ingress", port(&host)));
-    // The second has no script at all.
-    let config = fs::read_to_string(second.join("config")).unwrap();
-    fs::write(second.join("config"), config.replace("lxc.net.0.script.up", "# none")).unwrap();
     host.start_engine_service(&[]);
+    // The second has no script at all.
+    leave_leases_to_the_watchdog(&mut host, 2);
 
     let answer = host.ok(EngineRequest::LeaseFrom(grant(Duration::ZERO, &[2])));
     assert_eq!(answer, EngineResponse::Leased { unplugs: false });

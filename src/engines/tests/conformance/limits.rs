@@ -149,26 +149,6 @@ fn memory_below_the_use_waits_for_the_next_start() {
     assert_eq!(seen(&host).memory_mib, 24);
 }
 
-#[test]
-fn a_container_of_an_earlier_version_gets_the_defaults_while_it_runs() {
-    need_root!();
-    let mut host = Host::new(StoreKind::Btrfs);
-    host.ok(make_template(fence(1), "busybox"));
-    host.start(1);
-    let (usual, monitor) = (seen(&host), host.process(1, "pid"));
-    host.kill_service();
-    fs::remove_file(host.client.directory().join(format!("servers/{}/limits.json", vps(1)))).unwrap();
-    let lift = "echo max >pids.max; echo max >memory.swap.max; echo -1 >memory.memsw.limit_in_bytes";
-    host.in_cgroups(
-        1,
-        &format!(r#"for top in $(find . -name "lxc.payload.$0"); do (cd $top; {lift}); done"#),
-    );
-    assert_eq!(seen(&host).processes, "max");
-    host.start_engine_service(&[]);
-    wait_until("it has the defaults", || seen(&host) == usual);
-    assert_eq!(host.process(1, "pid"), monitor);
-}
-
 /// The bytes a second to which QEMU limits the reading and the writing of server 1.
 fn throttles(host: &Host) -> [u64; 2] {
     let folder = fs::File::open(host.client.directory().join(format!("servers/{}", vps(1)))).unwrap();

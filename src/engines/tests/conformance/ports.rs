@@ -136,7 +136,7 @@ fn a_new_card_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut def
 }
 
 #[test]
-fn a_server_of_an_earlier_version_is_adopted_and_only_an_observed_one_starts_without_nft() {
+fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
     need_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
@@ -149,11 +149,8 @@ fn a_server_of_an_earlier_version_is_adopted_and_only_an_observed_one_starts_wit
     assert_eq!((host.start(1), filters(&host)), (running(1), 0));
     host.shell(1, &format!("ip address add {FOREIGN}/24 dev eth0"));
 
-    host.kill_service();
-    fs::remove_dir_all(host.client.directory().join(format!("servers/{}/ports", vps(1)))).unwrap();
     host.start_engine_service(&[]);
-    assert!(host.running()[0].is_impaired, "so that the host sends the server's definition");
-    assert_eq!((host.start(1), filters(&host)), (running(1), 1));
+    wait_until("the new service has loaded the filter", || filters(&host) == 1);
     wait_until("it is only observed", || host.reaches(FOREIGN));
     assert_eq!(filtered(&host, 1), [Filtered::Address(FOREIGN.parse().unwrap())]);
     reconfigure(&host, 1, on);

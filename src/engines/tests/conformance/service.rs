@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig};
 use engines::Client;
@@ -22,15 +22,11 @@ use crate::host::{
     Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, need_root, output_of, point,
     running, vps, wait_until,
 };
+use crate::leases::{HOUR, SOON, lease, leave_leases_to_the_watchdog, release};
 use crate::ports::in_guest;
 
-const HOUR: u64 = 3_600_000;
 /// Counts for as long as it is not frozen.
 const COUNTER: &str = "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
-
-fn lease(millis: u64, number: u8, grace_seconds: u32) -> EngineRequest {
-    EngineRequest::Lease { millis, renewed: vec![(vps(number), grace_seconds)], released: Vec::new() }
-}
 
 /// Sends a request, which is cancelled when the stream is dropped.
 fn begin(host: &Host, order: &EngineRequest) -> UnixStream {
@@ -126,7 +122,6 @@ fn bad_values_are_refused_before_anything_runs() {
     refuses_card("multicast", &|card| card.mac = Mac([1; 6]));
     host.refuses(EngineRequest::SetMac(fence(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
     host.refuses(EngineRequest::Stop(fence(1), 601), ProblemCode::Invalid, "0 to 600");
-    host.refuses(lease(u64::MAX, 1, 60), ProblemCode::Invalid, "longer than a day");
     let (mut stream, mut answer) = (connect(&host), String::new());
     stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
     assert!(answer.contains("cannot read the order"), "{answer}");
@@ -169,14 +164,17 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.make_script(1, COUNTER, "");
     host.make_script(2, "exec sleep 1000", "");
     host.make_script(3, "exec sleep 1000", "");
-    for number in 1..=3 {
+    host.start(3);
+    leave_leases_to_the_watchdog(&mut host, 3);
+    host.ok(lease(HOUR, 3, 60));
+    for number in [1, 2] {
         host.ok(lease(HOUR, number, 60));
         host.start(number);
     }
     wait_until_it_counts(&host, 1);
-    host.ok(lease(0, 1, 600));
+    host.ok(lease(Duration::ZERO, 1, 600));
     // This one ignores its signal, and its lease runs out under the next service.
-    host.ok(lease(500, 2, 1));
+    host.ok(lease(SOON, 2, 1));
     host.start_engine_service(&[]);
     wait_until("both are stopped", || host.running() == [running(3)]);
     for number in [1, 2] {
@@ -186,7 +184,8 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
             "lease",
         );
     }
-    host.ok(EngineRequest::Lease { millis: HOUR, renewed: vec![(vps(1), 60)], released: vec![vps(2)] });
+    host.ok(lease(HOUR, 1, 60));
+    release(&host, 2);
     host.start(1);
     host.start(2);
     assert_eq!(host.read(1, "last"), "stopped\n");
@@ -196,7 +195,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     let before = leased();
     host.ok(lease(HOUR, 4, 60));
     host.ok(EngineRequest::Wipe(fence(4)));
-    host.ok(lease(0, 4, 60));
+    host.ok(lease(Duration::ZERO, 4, 60));
     assert_ne!(leased(), before);
     host.ok(lease(HOUR, 1, 60));
     assert_eq!(leased(), before);

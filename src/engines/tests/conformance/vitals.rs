@@ -3,11 +3,13 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::process::Command;
+use std::time::Duration;
 
 use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerVitals, Vitals};
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
+use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
 const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
@@ -112,9 +114,10 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     let rebooted = vitals_once(&host, 1, |server| server.run_millis.is_some());
     assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1)));
 
-    host.ok(EngineRequest::Lease { millis: 0, renewed: vec![(vps(1), 0)], released: Vec::new() });
+    leave_leases_to_the_watchdog(&mut host, 1);
+    host.ok(lease(Duration::ZERO, 1, 0));
     wait_until("the watchdog has stopped it", || host.running().is_empty());
-    host.ok(EngineRequest::Lease { millis: 0, renewed: Vec::new(), released: vec![vps(1)] });
+    release(&host, 1);
     host.start(1);
     assert_eq!(vitals(&host, 1).unwrap().endings, []);
 }

@@ -128,9 +128,8 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
         let Some(question) = question else { return report };
         match engines.client.order(question).await {
             Ok(EngineResponse::Bytes(bytes)) => *result = Ok(Output::Measured(bytes)),
-            // A service that was not restarted after an upgrade cannot measure.
-            Err(problem) if !problem.detail.starts_with(engines::UNKNOWN_REQUEST) => *result = Err(problem),
-            Ok(_) | Err(_) => {}
+            Ok(_) => {}
+            Err(problem) => *result = Err(problem),
         }
     }
     report
@@ -241,7 +240,6 @@ async fn send_engine_request(
     }
     hide_resets(engines, planned, &order).await;
     let report = |progress| note_progress(engines, planned, progress);
-    let is_check = matches!(order, EngineRequest::Check(_));
     let mut answer = engines.client.order_with_progress(order.clone(), report).await;
     if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, fence, .. }, Err(problem)) =
         (&order, &answer)
@@ -257,11 +255,6 @@ async fn send_engine_request(
         // Record a new pool in the log before the task that created it ends.
         Ok(EngineResponse::Survey(_)) => drop(engines.refresh_capabilities().await),
         Ok(_) => {}
-        // An engine service that was not restarted after an upgrade cannot parse the check. Skip
-        // it, so that a takeover still works.
-        Err(problem) if is_check && problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
-            return Ok(EngineResponse::Done);
-        }
         Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
         // The text may quote a guest.
         Err(problem) => {
@@ -288,7 +281,7 @@ async fn test_boot(
             engines.report_call_to_copy(job, call).await;
             Ok(EngineResponse::Reached)
         }
-        // An engine service that was not restarted after an upgrade still tests backups.
+        // An engine service of 0.3.0 knows no test call, which must not fail a good copy.
         Err(problem) if problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
             boot(definition.clone()).await
         }

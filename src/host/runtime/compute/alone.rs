@@ -74,13 +74,8 @@ impl AloneTask {
         let Some((request, list)) = self.request() else { return Ok(()) };
         match self.engines.query(EngineRequest::Alone(request)).await {
             Ok(EngineResponse::Borrowed(borrowed)) => self.borrowed = borrowed,
-            // Another alert tells of an engine service that is down, or older.
-            Err(problem)
-                if problem.code != ProblemCode::EnginesUnreachable
-                    && !problem.detail.starts_with(engines::UNKNOWN_REQUEST) =>
-            {
-                return Err(problem.detail);
-            }
+            // Another alert tells of an engine service that is down.
+            Err(problem) if problem.code != ProblemCode::EnginesUnreachable => return Err(problem.detail),
             Ok(_) | Err(_) => return Ok(()),
         }
         self.sent = list.or(self.sent.take());

@@ -77,19 +77,6 @@ impl EngineHost {
             }
         }
     }
-
-    /// Sends a request about leases. An engine service that was not restarted after an upgrade gets
-    /// it in the older form.
-    async fn grant(&self, request: EngineRequest) -> Result<EngineResponse, Problem> {
-        match (self.query(request.clone()).await, request) {
-            (Err(problem), EngineRequest::LeaseFrom(grant))
-                if problem.detail.starts_with(engines::UNKNOWN_REQUEST) =>
-            {
-                self.query(grant.into_older_request(since_boot())).await
-            }
-            (answer, _) => answer,
-        }
-    }
 }
 
 pub(crate) struct ReconcilerTask {
@@ -166,7 +153,7 @@ impl ReconcilerTask {
                     .tell(|reconciler, at, effects| reconciler.leases.confirmed(at, is_confirmed, effects));
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
-                let answer = engines.grant(request).await;
+                let answer = engines.query(request).await;
                 engines.tell(|reconciler, at, effects| reconciler.leases.granted(at, answer, effects));
             })),
             Effect::AskSite(site) => drop(tokio::spawn(async move {

@@ -79,15 +79,11 @@ impl RoutingTask {
     }
 
     async fn route(&mut self, wanted: Routing) -> Result<(), String> {
-        let (host, is_empty) = (Arc::clone(&self.engines.host), wanted.is_empty());
+        let host = Arc::clone(&self.engines.host);
         let now = host.clocks.now().monotonic;
         self.answered = Some((wanted.clone(), now));
         let mut seen = match self.engines.query(EngineRequest::Route(wanted)).await {
             Ok(EngineResponse::Routed(seen)) => *seen,
-            // A service of 0.1.0 does not know the request, and need not.
-            Err(problem) if is_empty && problem.to_string().contains(engines::UNKNOWN_REQUEST) => {
-                return Ok(());
-            }
             other => return other.map(drop).map_err(|problem| problem.to_string()),
         };
         let problem = seen.problem.take();

@@ -79,13 +79,8 @@ impl WatchTask {
         let Some(key) = self.key().await? else { return Ok(()) };
         let found = match self.engines.query(EngineRequest::Watch(Orders { key, ..orders.clone() })).await {
             Ok(EngineResponse::Findings(found)) => Ok(found),
-            // Another alert tells of an engine service that is down, or older.
-            Err(problem)
-                if problem.code != ProblemCode::EnginesUnreachable
-                    && !problem.detail.starts_with(engines::UNKNOWN_REQUEST) =>
-            {
-                Err(problem.detail)
-            }
+            // Another alert tells of an engine service that is down.
+            Err(problem) if problem.code != ProblemCode::EnginesUnreachable => Err(problem.detail),
             Ok(_) | Err(_) => Ok(Default::default()),
         };
         let reports = {

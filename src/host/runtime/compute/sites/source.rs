@@ -123,16 +123,12 @@ impl EngineHost {
             // The site takes no copy of a server until it has heard of its failback.
             self.follow_site(site).await?;
         }
-        // So no recovery point arrives before its server's state. An older site takes the copy only.
+        // So no recovery point arrives before its server's state.
         let told = {
             let views = self.host.views();
             views.compute.tell_of(&views.accounts, transfer.fence.vps)
         };
-        if let Err(problem) = self.tell_site(site, vec![told]).await
-            && problem.code != ProblemCode::Invalid
-        {
-            return Err(problem);
-        }
+        self.tell_site(site, vec![told]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
         let sent = streams::ship(&self.client_for(transfer.job), connect, transfer, report).await;
@@ -199,7 +195,6 @@ impl EngineHost {
     }
 
     /// Records which servers a person has switched off at a site, so that their failback starts none.
-    /// Where either cluster is of an older version, they all count as switched on.
     async fn follow_power_at_site(&self, site: &str) {
         let has_any = {
             let compute = &self.host.views().compute;

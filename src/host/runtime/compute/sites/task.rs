@@ -60,7 +60,7 @@ impl SiteTask {
     }
 
     /// Tells a site the states of its servers if one has changed, and else now and then: another leader
-    /// may have told it something else meanwhile. A site of an older version refuses them.
+    /// may have told it something else meanwhile.
     async fn tell_states(&self, name: &str, now: Duration) {
         let servers = {
             let views = self.engines.host.views();
