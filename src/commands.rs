@@ -99,7 +99,7 @@ enum Command {
     #[command(subcommand)]
     Host(cluster::hosts::Command),
     /// Create a cluster, let hosts join it, or show whether they agree
-    #[command(subcommand, mut_subcommands(cluster::hide_if_of_host))]
+    #[command(subcommand)]
     Cluster(cluster::Command),
     /// Show the state that a host keeps in memory, or rebuild it from the log
     #[command(subcommand)]

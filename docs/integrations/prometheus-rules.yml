@@ -37,7 +37,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The processors are nearly used up; `palisade cluster load` shows by what
+          summary: The processors are nearly used up; `palisade host load` shows by what
       - alert: PalisadeHostMemoryLow
         expr: palisade_host_memory_used_bytes / palisade_host_memory_bytes > 0.95
         for: 5m

@@ -39,7 +39,7 @@ fn a_stored_sequence_is_read_back_and_a_changed_meaning_is_found() {
     let verdict = judge(&steps);
     let stored = Stored { comment: "Two\nlines".to_owned(), steps, actions: verdict.actions.clone() };
     assert_eq!(stored.to_string().parse(), Ok(stored.clone()));
-    let changed: Stored = stored.to_string().replace("vps stop", "vps start").parse().unwrap();
+    let changed: Stored = stored.to_string().replace("server stop", "server start").parse().unwrap();
     assert!(changed.deviation(&verdict).unwrap().starts_with("the step 'stop "));
     for text in ["# No step.", "halt 1 rest", "stop 1", "stop one rest", "stop 1 soon"] {
         assert!(text.parse::<Stored>().is_err(), "{text}");

@@ -49,8 +49,6 @@ pub enum Command {
     /// Show or replace the CA that signs the hosts' certificates
     #[command(subcommand)]
     Authority(authority::Authority),
-    #[command(flatten)]
-    Host(hosts::Upkeep),
 }
 
 #[derive(Args)]
@@ -83,12 +81,6 @@ pub struct Status {
     format: Format,
 }
 
-/// `cluster drain` and the like are released, but the help shows them only below `host`.
-pub fn hide_if_of_host(command: clap::Command) -> clap::Command {
-    let is_of_host = hosts::Upkeep::has_subcommand(command.get_name());
-    command.hide(is_of_host)
-}
-
 pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
@@ -97,7 +89,6 @@ pub fn run(command: Command) -> Result<(), Failure> {
         Command::Join(arguments) => membership::join(&arguments),
         Command::Transfer(arguments) => membership::transfer(&arguments),
         Command::Authority(command) => authority::run(&command),
-        Command::Host(command) => hosts::upkeep(&command),
     }
 }
 

@@ -17,7 +17,6 @@ use super::{Failure, Format, Host, ask, block_on, output};
 #[derive(Subcommand)]
 pub enum Command {
     /// Show the country database of the cluster and of each host
-    #[command(alias = "status")]
     Show(Status),
     /// Install a newer country database on every host
     Update(Update),

@@ -42,7 +42,7 @@ pub enum Command {
         #[arg(long = "privilege", value_name = "PRIVILEGE", required = true, num_args = 1.., value_delimiter = ',', value_parser = privileges())]
         privileges: Vec<String>,
         /// Customer that owns the role. A role of system can be given for every customer
-        #[arg(long = "customer", alias = "partition", value_name = "NAME", default_value = "system")]
+        #[arg(long = "customer", value_name = "NAME", default_value = "system")]
         partition: String,
         /// Its users must sign in with a second factor
         #[arg(long)]

@@ -43,7 +43,6 @@ pub enum Command {
         host: Host,
     },
     /// Revoke a token, or all tokens of one user
-    #[command(alias = "revoke")]
     Remove {
         /// Id of the token, as `palisade token list` shows it
         #[arg(required_unless_present = "all")]
@@ -75,7 +74,7 @@ pub struct Create {
     #[arg(long)]
     read_only: bool,
     /// The token works only for this customer. Repeat for more
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_delimiter = ',')]
+    #[arg(long = "customer", value_name = "NAME", value_delimiter = ',')]
     partitions: Vec<String>,
     /// The token works only from this address or network, such as 10.0.0.0/24. Repeat for more
     #[arg(long = "from", value_name = "NETWORK", value_delimiter = ',')]

@@ -157,27 +157,29 @@ mod tests {
     fn names_are_wanted_where_a_command_takes_an_existing_thing() {
         let program = crate::commands::program();
         for (line, kind) in [
-            ("vps show", Kind::Servers),
+            ("server show", Kind::Servers),
             ("server stop pbx1", Kind::Servers),
             ("server list --host", Kind::Hosts),
             ("customer set", Kind::Partitions),
-            ("--config a.toml vps --yes stop --grace 5 --when-idle", Kind::Servers),
+            ("--config a.toml server --yes stop --grace 5 --when-idle", Kind::Servers),
             ("tasks --servers", Kind::Servers),
-            ("vps move pbx1 --to", Kind::Hosts),
-            ("vps create pbx1 --on", Kind::Hosts),
-            ("cluster drain", Kind::Hosts),
+            ("server move pbx1 --to", Kind::Hosts),
+            ("server add pbx1 --on", Kind::Hosts),
+            ("host drain", Kind::Hosts),
             ("replication run", Kind::ReplicationJobs),
-            ("vps clone a b --replicate", Kind::ReplicationJobs),
+            ("server clone a b --replicate", Kind::ReplicationJobs),
             ("backup job show", Kind::BackupJobs),
             ("tasks wait", Kind::Tasks),
             ("blocks --customer", Kind::Partitions),
         ] {
             assert_eq!(wanted(&program, &words(line), ""), Wanted::Names(kind), "{line}");
         }
-        for line in ["vps create", "vps clone pbx1", "replication add", "mail set --host", "vps exec a --"] {
+        for line in
+            ["server add", "server clone pbx1", "replication add", "mail set --host", "server exec a --"]
+        {
             assert_eq!(wanted(&program, &words(line), ""), Wanted::Words(Vec::new()), "{line}");
         }
-        for line in ["--config", "vps --config", "capture a.pcap", "deny import"] {
+        for line in ["--config", "server --config", "capture a.pcap", "deny import"] {
             assert_eq!(wanted(&program, &words(line), ""), Wanted::File, "{line}");
         }
     }

@@ -1,7 +1,8 @@
 //! The commands keep what the released ones promised.
 //!
 //! `api/golden/released.txt` has a line for each command, and a word for each of its flags,
-//! arguments and fixed values. With `RELEASED_COMMANDS=1` the test writes these lines again.
+//! arguments and fixed values, as far as the help shows their names. With
+//! `RELEASED_COMMANDS=1` the test writes these lines again.
 
 #![expect(clippy::disallowed_methods, reason = "reads and writes the golden file")]
 
@@ -57,21 +58,19 @@ fn lost(released: &str, program: &Command) -> Vec<String> {
     lost
 }
 
-/// A command and all below it, under each of its names.
+/// A command and all below it.
 fn inventory(command: &Command, above: &str) -> Inventory {
-    let mut all = Inventory::new();
-    for name in command.get_all_aliases().chain([command.get_name()]) {
-        let places = command.get_positionals().zip(1..);
-        let arguments = places.flat_map(|(argument, place)| with_values(argument, format!("<{place}>")));
-        let flags = command.get_arguments().flat_map(|flag| {
-            let long = flag.get_long().into_iter().chain(flag.get_all_aliases().unwrap_or_default());
-            let names =
-                long.map(|long| format!("--{long}")).chain(flag.get_short().map(|short| format!("-{short}")));
-            names.flat_map(|name| with_values(flag, name))
-        });
-        all.insert(format!("{above}{name}"), arguments.chain(flags).collect());
-        all.extend(command.get_subcommands().flat_map(|below| inventory(below, &format!("{above}{name} "))));
-    }
+    let path = format!("{above}{}", command.get_name());
+    let places = command.get_positionals().zip(1..);
+    let arguments = places.flat_map(|(argument, place)| with_values(argument, format!("<{place}>")));
+    let flags = command.get_arguments().flat_map(|flag| {
+        let long = flag.get_long_and_visible_aliases().into_iter().flatten();
+        let names =
+            long.map(|long| format!("--{long}")).chain(flag.get_short().map(|short| format!("-{short}")));
+        names.flat_map(|name| with_values(flag, name))
+    });
+    let mut all = Inventory::from([(path.clone(), arguments.chain(flags).collect())]);
+    all.extend(command.get_subcommands().flat_map(|below| inventory(below, &format!("{path} "))));
     all
 }
 

@@ -47,7 +47,6 @@ pub(super) enum Command {
     /// Let one SSH key sign in on port 2244, for a limited time
     Open(Open),
     /// Show whether remote support is open, and for which key
-    #[command(alias = "status")]
     Show,
     /// Close remote support now, and end its sessions
     Close,

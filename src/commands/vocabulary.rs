@@ -11,10 +11,10 @@ const VERBS: [(&str, Option<&str>); 5] = [
     ("remove", Some("delete")),
 ];
 
-/// Other words for nouns. `vps` and `partition` are released.
+/// Other words for nouns.
 const OTHER_NOUNS: [(&str, &[&str]); 18] = [
-    ("server", &["vps", "servers"]),
-    ("customer", &["partition", "customers"]),
+    ("server", &["servers"]),
+    ("customer", &["customers"]),
     ("host", &["hosts"]),
     ("alerts", &["alert"]),
     ("attacks", &["attack"]),
@@ -136,12 +136,10 @@ mod tests {
     fn other_spellings_reach_the_same_command_with_the_same_values() {
         let parsed = |line: &str| walk::parse(&mut program_for(&words(line)), &words(line));
         for (other, usual) in [
-            ("vps create a --partition b --format json", "server add a --customer b --format json"),
-            ("vps delete a", "server remove a"),
-            ("vps replicate a", "server copy a"),
-            ("partition show a", "customer show a"),
-            ("users edit a --all-partitions", "user set a --all-customers"),
-            ("task --yes list --vps a", "tasks --yes --servers a"),
+            ("servers create a --customer b --format json", "server add a --customer b --format json"),
+            ("server delete a", "server remove a"),
+            ("users edit a --all-customers", "user set a --all-customers"),
+            ("task --yes list --servers a", "tasks --yes --servers a"),
             ("--format json attacks list list", "attacks --format json -- list"),
             ("allow add 192.0.2.1", "allow 192.0.2.1"),
         ] {

@@ -106,31 +106,31 @@ def measure(hosts, folder, image, rounds):
     sizes = []
     for number in range(rounds):
         before = used_mib(hosts)
-        hosts.palisade(f"vps create stopped{number} {create} --no-start")
+        hosts.palisade(f"server add stopped{number} {create} --no-start")
         sizes.append(used_mib(hosts) - before)
     figures = {"mib_of_a_further_server": median(sizes)}
-    hosts.palisade(f"vps create first {create}")
+    hosts.palisade(f"server add first {create}")
     prepare_lxd(image)
     time.sleep(BOOT)
 
     def delete():
-        hosts.palisade("vps delete further --purge")
+        hosts.palisade("server remove further --purge")
         hosts.settle()
 
     def execute(_):
-        run(hosts.program, "vps", "exec", "first", "--config", hosts.folders[1] / "palisade.toml", "--", "true")
+        run(hosts.program, "server", "exec", "first", "--config", hosts.folders[1] / "palisade.toml", "--", "true")
 
     def nothing():
         pass
 
     works = {
         "further_server": {
-            "palisade": (lambda _: hosts.palisade(f"vps create further {create}"), delete),
+            "palisade": (lambda _: hosts.palisade(f"server add further {create}"), delete),
             "lxd": (lambda _: lxc("launch pbx further"), lambda: lxc("delete --force further")),
         },
         "exec": {"palisade": (execute, nothing), "lxd": (lambda _: lxc("exec first -- true"), nothing)},
         "snapshot": {
-            "palisade": (lambda number: hosts.palisade(f"vps snapshot first s{number}"), nothing),
+            "palisade": (lambda number: hosts.palisade(f"server snapshot first s{number}"), nothing),
             "lxd": (lambda number: lxc(f"snapshot first s{number}"), nothing),
         },
     }

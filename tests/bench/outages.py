@@ -4,7 +4,7 @@
     tests/bench/outages.py --palisade target/release/palisade [--rounds 3] [--systems reference,kamailio] ROW ...
 
     death    seconds from a host's death until a call from outside rings each phone of each system
-    move     seconds for which no phone of the reference guest rings during `vps move`, and each phone
+    move     seconds for which no phone of the reference guest rings during `server move`, and each phone
     drain    drains and undrains the hosts in turn, one in each round; fails if a call is cut
     upgrade  stops Palisade on each host in turn; fails if a call is lost
     many     seconds from a host's death until the last of many registrars answers
@@ -86,7 +86,7 @@ def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterato
     for turn in range(rounds):
         if turn:
             rack.heal()
-            rack.when_free("vps failback --all-of h1 --now")
+            rack.when_free("server failback --all-of h1 --now")
         rack.lead(rack.hosts[turn % 2 * 2])
         prepare(turn)
         rack.copy_routinely()
@@ -124,7 +124,7 @@ def move(rack: Rack, options: argparse.Namespace) -> Row:
         target = rack.hosts[0].standby_of(REFERENCE)
         began = time.monotonic()
         board.dialler.dial([own.line for own in board.extensions], math.inf)
-        rack.when_free(f"vps move {REFERENCE} --to {target} --now")
+        rack.when_free(f"server move {REFERENCE} --to {target} --now")
         board.await_rings(board.extensions, time.monotonic())
         rings = {own.phone.kind: [at for at in own.line.rings if began < at] for own in board.extensions}
         rings["all"] = [at for times in rings.values() for at in times]
@@ -190,7 +190,7 @@ def drain(rack: Rack, options: argparse.Namespace) -> Row:
         for host in islice(cycle(rack.hosts), options.rounds):
             for verb, must_hold in (("drain", 0), ("undrain", 1)):
                 asked = time.monotonic()
-                first.palisade(f"cluster {verb} {host.name} --deadline {DEADLINE}")
+                first.palisade(f"host {verb} {host.name} --deadline {DEADLINE}")
                 seconds.append(round(time.monotonic() - asked, 1))
                 say(f"{verb} {host.name}: {seconds[-1]} s")
                 if (held := sum(server["host"]["name"] == host.name for server in first.servers())) != must_hold:

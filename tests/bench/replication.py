@@ -150,7 +150,7 @@ class Hosts(Cluster):
 def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
     """One full copy, which is then removed."""
     kept = hosts.snapshots()
-    hosts.palisade(f"replication add copy --vps {server} --to h2 --every 24h --no-measure")
+    hosts.palisade(f"replication add copy --servers {server} --to h2 --every 24h --no-measure")
     hosts.settle()
     started, busy = time.monotonic(), busy_seconds()
     hosts.palisade("replication run copy")
@@ -217,17 +217,17 @@ def first_answer(within=WAIT):
 
 
 def take_over(hosts: Hosts, rounds: int) -> dict[str, float]:
-    hosts.palisade("replication add copy --vps pbx --to h2 --every 24h --no-measure")
+    hosts.palisade("replication add copy --servers pbx --to h2 --every 24h --no-measure")
     hosts.palisade("replication run copy")
     idle, takeovers = [], []
     for _ in range(rounds):
         hosts.palisade("replication run copy")
         idle.append(hosts.last_task()["rate"]["bytes"])
     for _ in range(rounds):
-        hosts.palisade("vps stop pbx")
-        takeovers.append(timed(lambda: (hosts.palisade("vps takeover pbx --to h2"), first_answer())))
+        hosts.palisade("server stop pbx")
+        takeovers.append(timed(lambda: (hosts.palisade("server takeover pbx --to h2"), first_answer())))
         hosts.copy_after_move()
-        hosts.palisade("vps failback pbx")
+        hosts.palisade("server failback pbx")
         hosts.copy_after_move()
     return {"idle_incremental_bytes": median(idle), "takeover_seconds": median(takeovers)}
 
@@ -237,11 +237,11 @@ def measure(hosts: Hosts, options: argparse.Namespace) -> dict[str, object]:
         hosts.palisade(f"storage init --loop {4 * options.mib + 4096}M", host)
     hosts.palisade("network add LAN 10.9.0.0/24")
     hosts.palisade("readiness defaults --copy-every off")
-    hosts.palisade("vps create pbx --template registrar")
+    hosts.palisade("server add pbx --template registrar")
     run("dd", "if=/dev/urandom", f"of={hosts.volume('pbx')}/rootfs/data", "bs=1M", f"count={options.mib}")
     figures: dict[str, object] = {"large_file": compare(hosts, "pbx", options.rounds)}
     if options.guest:
-        hosts.palisade(f"vps create guest --image {options.guest.resolve()} --no-start --root-password-stdin", given="only a bench")
+        hosts.palisade(f"server add guest --image {options.guest.resolve()} --no-start --root-password-stdin", given="only a bench")
         figures["guest"] = compare(hosts, "guest", options.rounds)
     return figures | take_over(hosts, options.rounds)
 

@@ -80,7 +80,7 @@ def exports(hosts: Hosts, folder: Path, rounds: int) -> Figures:
         prepare_lxd(folder / "image.tar")
         time.sleep(BOOT)
         sides = {
-            "palisade": (lambda _: hosts.palisade(f"vps export first --out {ours}"), lambda: weigh(ours)),
+            "palisade": (lambda _: hosts.palisade(f"server export first --out {ours}"), lambda: weigh(ours)),
             "lxd": (lambda _: lxc(f"export first {theirs} --compression zstd"), lambda: weigh(theirs)),
         }
         figures: Figures = in_turns(rounds, sides)
@@ -96,7 +96,7 @@ def backups(hosts: Hosts, folder: Path, rounds: int) -> Figures:
 
     def make() -> None:
         hosts.palisade(f"backup dataset add cloud --restic {ours}")
-        hosts.palisade("backup job add nightly --dataset cloud --vps first")
+        hosts.palisade("backup job add nightly --dataset cloud --servers first")
         hosts.settle()
 
     def renew_ours() -> None:
@@ -135,8 +135,8 @@ def far_copies(hosts: Hosts, folder: Path, rounds: int, mib: int, far: list[str]
 
         at_site("storage init --loop 4G")
         hosts.palisade("site add offsite", given=at_site("site invite main"))
-        hosts.palisade("vps create noise --template busybox --grace 0")
-        hosts.palisade("replication add geo --to-site offsite --every 24h --vps noise --no-measure")
+        hosts.palisade("server add noise --template busybox --grace 0")
+        hosts.palisade("replication add geo --to-site offsite --every 24h --servers noise --no-measure")
         hosts.palisade("replication run geo")
         shares, sending = [], []
         for _ in range(rounds):
@@ -174,7 +174,7 @@ def main() -> None:
     try:
         hosts.leader()
         (folder / "key").write_text(KEY)
-        create = f"vps create first --image {image} --ssh-key {folder / 'key'} --grace 0"
+        create = f"server add first --image {image} --ssh-key {folder / 'key'} --grace 0"
         for line in ["storage init --loop 4G", "network add LAN 10.9.0.0/24", create]:
             hosts.palisade(line)
         time.sleep(BOOT)

@@ -3,7 +3,7 @@
 
     tests/bench/start.py --palisade target/release/palisade [--rounds 21] [--dir target]
 
-Needs root. One host runs in namespaces of its own. `palisade vps start` and `lxc-start` start the same
+Needs root. One host runs in namespaces of its own. `palisade server start` and `lxc-start` start the same
 root with the same configuration, in turns. Each is timed from its command to the first answer of the
 registrar inside; the time until the command returns is given too. Prints JSON.
 """
@@ -74,13 +74,13 @@ def prepare_bare(hosts):
 def measure(hosts, rounds):
     hosts.palisade("storage init --loop 1G")
     hosts.palisade("network add LAN 10.9.0.0/24")
-    hosts.palisade("vps create pbx --template registrar")
-    hosts.palisade("vps stop pbx")
+    hosts.palisade("server add pbx --template registrar")
+    hosts.palisade("server stop pbx")
     container, monitor = prepare_bare(hosts), Path("/run/monitor")
     ours, theirs = [], []
     for _ in range(rounds):
-        ours.append(started([hosts.program, "vps", "start", "pbx", "--config", hosts.folders[1] / "palisade.toml"]))
-        hosts.palisade("vps stop pbx")
+        ours.append(started([hosts.program, "server", "start", "pbx", "--config", hosts.folders[1] / "palisade.toml"]))
+        hosts.palisade("server stop pbx")
         try:
             theirs.append(started(["lxc-start", *container, "--daemon", "--pidfile", monitor, "--", "/sbin/init"]))
         finally:

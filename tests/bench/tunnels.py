@@ -75,9 +75,9 @@ def own_ways(rack: Rack, network: str) -> dict[str, list[str]]:
     first, _, front = rack.hosts
     first.palisade(f"network add INSIDE 10.1.0.0/24 {'--nat' if network == 'nat' else ''}")
     for host, address in zip(rack.hosts, (NEAR, FAR, BEHIND)):
-        first.palisade(f"vps create on-{host.name} --host {host.name} --address {address} --memory 64M --copy-every off --failover manual"
+        first.palisade(f"server add on-{host.name} --host {host.name} --address {address} --memory 64M --copy-every off --failover manual"
                        "  # Without a lease they stay on the network when `serve` has ended.")
-    first.palisade(f"vps forward add on-{front.name} udp {PORTS} --at {front.address}")
+    first.palisade(f"server forward add on-{front.name} udp {PORTS} --at {front.address}")
     near, far, behind = (host.first_process(f"on-{host.name}") for host in rack.hosts)
     return {"across": path(near, far, FAR, FAR), "forward": path(os.getpid(), behind, BEHIND, front.address)}
 

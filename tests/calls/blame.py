@@ -66,11 +66,11 @@ def featured(lab: Hoster, server: Server, feature: str) -> Call:
 def throttled(lab: Hoster, server: Server) -> Iterator[None]:
     """Another program in the server uses up its share of the processor."""
     lab.host.inside(server.name, "systemd-run", "--unit=busy", "--collect", "timeout", "90", "sha256sum", "/dev/zero")
-    lab.host.palisade(f"vps set {server.name} --cpus {lab.chance.choice((0.1, 0.15))}")
+    lab.host.palisade(f"server set {server.name} --cpus {lab.chance.choice((0.1, 0.15))}")
     try:
         yield
     finally:
-        lab.host.palisade(f"vps set {server.name} --cpus 0")
+        lab.host.palisade(f"server set {server.name} --cpus 0")
         lab.host.inside(server.name, "systemctl", "stop", "busy")
 
 
@@ -160,7 +160,7 @@ def alerts(lab: Hoster) -> None:
             eventually("the alerts", raised, [])
     with lab.checks.that("the quality over time has the bad calls of the server, the office and the trunk"):
         bad = {(series["side"], series["address"] if series["side"] else ""): sum(point["bad"] for point in series["points"])
-               for series in lab.rows(f"vps quality {server.name}")}
+               for series in lab.rows(f"server quality {server.name}")}
         expect("bad calls", {key: count for key, count in bad.items() if count},
                {(None, ""): 12, ("phone", server.desk(100).address): 3, ("carrier", trunk.address): 3})
     lab.remove_customer(server)

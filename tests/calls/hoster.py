@@ -101,15 +101,15 @@ class Server:
         self.accounts, self.ipv6_accounts, self.carriers = map(itertools.cycle, (SINGLE, SINGLE_IPV6, range(100, 250)))
         source = {"reference": f"--image {TOOLS}/reference-guest --root-password-stdin",
                   "machine": f"--image {TOOLS}/reference-machine --engine qemu --allow-emulation --pool machines"}
-        host.palisade(f"partition add {customer}")
+        host.palisade(f"customer add {customer}")
         before = lab.ports()
-        self.address = lab.create(self.name, f"--partition {customer} --network LAN --memory 768M --grace 10 "
+        self.address = lab.create(self.name, f"--customer {customer} --network LAN --memory 768M --grace 10 "
                                   f"{source.get(kind, f'--template {kind}')}", "Vb7-kq2-Lm9x")
         [self.port] = lab.ports() - before
         self.ipv6 = f"fd77::{self.address.rpartition('.')[2]}"
         if kind in SYSTEMS:
             self.follow_priority()
-            host.palisade(f"vps address add {self.name} --network LAN6 --address {self.ipv6}")
+            host.palisade(f"server address add {self.name} --network LAN6 --address {self.ipv6}")
             in_its_network = ("nsenter", f"--target={host.first_process(self.name)}", "--net")
             wait("the IPv6 address is usable", lambda: self.ipv6 in run(*in_its_network, "ip", "address", "show", "-tentative"))
             host.inside(self.name, "tee", f"/etc/{kind}/accounts", given="".join(
@@ -155,10 +155,10 @@ class Server:
         return Peer(self.address, f"{CARRIER_PREFIX}{last}", f"198.19.{self.place}.{last}", None)
 
     def calls(self, options: str = "--limit 500") -> list[Row]:
-        return self.lab.rows(f"vps calls {self.name} {options}")
+        return self.lab.rows(f"server calls {self.name} {options}")
 
     def trace(self, options: str) -> list[Row]:
-        return self.lab.rows(f"vps trace {self.name} {options}")
+        return self.lab.rows(f"server trace {self.name} {options}")
 
     def gaps(self) -> list[Row]:
         return self.lab.host.read(f"/calls?vps={self.name}")["gaps"]
@@ -231,7 +231,7 @@ class Hoster(Rack):
         return self.servers[customer]
 
     def remove_customer(self, server: Server) -> None:
-        self.host.palisade(f"partition remove {server.customer} --purge --yes")
+        self.host.palisade(f"customer remove {server.customer} --purge --yes")
         wait(f"{server.name} is gone", lambda: server.port not in self.ports())
 
     def command(self, line: str, seconds: int = PATIENCE) -> list[str]:

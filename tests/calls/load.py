@@ -141,7 +141,7 @@ def full(lab: Hoster) -> None:
     time.sleep(2 * FINAL_AFTER)
     with lab.checks.that("a full store says what it has dropped, and stays within its size"):
         eventually("the list tells of it", lambda: any(gap["code"] == "calls_dropped" and gap["until"] for gap in greedy.gaps()), True)
-        said = subprocess.run(lab.command(f"vps trace {greedy.name} --call {first.headers['Call-ID']} --format json"),
+        said = subprocess.run(lab.command(f"server trace {greedy.name} --call {first.headers['Call-ID']} --format json"),
                               capture_output=True, text=True, check=False).stderr
         require("full" in said, f"the trace of the first call says: {said}")
         eventually("bytes too many", lambda: max(0, sum(map(int, run(

@@ -62,7 +62,7 @@ def share(lab: Hoster) -> None:
             if row["from"] == "100" and stream["inbound"]], [(108, 42)])
         expect("--account", [row["from"] for row in server.calls("--account 100")], ["100"])
     with lab.checks.that("the accounts that fail are listed"):
-        eventually("accounts", lambda: {row["account"]: (row["status"], row["cause"]) for row in lab.rows(f"vps phones {server.name} --failing")},
+        eventually("accounts", lambda: {row["account"]: (row["status"], row["cause"]) for row in lab.rows(f"server phones {server.name} --failing")},
                    {"104": (401, "wrong_password"), "204": (401, "password_or_account")})
     with lab.checks.that("passwords, keys, texts and DTMF are blanked"):
         wait("the trace is whole", lambda: "BYE sip:" in texts(lab.host.read(f"/calls/trace?vps={server.name}&account=103")["messages"]))
@@ -109,7 +109,7 @@ def traces(lab: Hoster, server: Server) -> None:
             expect("BYE to the system", [message["inbound"] for message in messages if message["label"] == "BYE"], [True, False])
         with lab.checks.that(f"{call.caller.transport}: tshark reads the same messages from the capture file"):
             file = lab.folder / f"{call.call_id}.pcap"
-            lab.host.palisade(f"vps trace {server.name} --call {record['id']} --pcap {file}")
+            lab.host.palisade(f"server trace {server.name} --call {record['id']} --pcap {file}")
             read = run("tshark", "-r", file, "-Y", "sip && !_ws.malformed", "-T", "fields", "-e", "sip.Method", "-e", "sip.Status-Code")
             expect("messages", read.split(), [message["label"].split()[0] for message in messages])
             call.is_blanked_in(file.read_text(errors="replace"))
@@ -123,7 +123,7 @@ def traces(lab: Hoster, server: Server) -> None:
 def follow(lab: Hoster, server: Server) -> None:
     call, output = Call(server.phone(), ECHO, 1), lab.folder / "followed"
     register(call.caller)
-    command = lab.command(f"vps trace {server.name} --account {call.caller.account} --follow --format jsonl", seconds=12)
+    command = lab.command(f"server trace {server.name} --account {call.caller.account} --follow --format jsonl", seconds=12)
     with open(output, "w") as file, subprocess.Popen(command, stdout=file):
         wait("the registration is shown", lambda: "REGISTER" in output.read_text(), 6)
         place([call])
@@ -136,7 +136,7 @@ def privacy(lab: Hoster) -> None:
     own, other = lab.server("kamailio", "leaving"), lab.server("asterisk")
     mine, theirs = place(Confidential(server.phone(), server.phone(), 1) for server in (own, other))
     [my_record], [their_record], folder = own.records([mine]), other.records([theirs]), lab.host.data() / "calls"
-    for user, role in (("carl", f"partition-admin --partition {own.customer}"), ("vera", "viewer")):
+    for user, role in (("carl", f"partition-admin --customer {own.customer}"), ("vera", "viewer")):
         lab.host.palisade(f"user add {user}@example.net --role {role} --password-stdin --no-mail", PASSWORD)
         (lab.folder / user).touch(0o600)
         (lab.folder / user).write_text(lab.rows(f"token create calls --user {user}@example.net")["token"])
@@ -146,16 +146,16 @@ def privacy(lab: Hoster) -> None:
         return subprocess.run([lab.program, *f"{line} {remote} --format json".split()], capture_output=True, text=True, check=False).stdout
 
     def ways_to(server: Server, call: Call, record: Row) -> list[str]:
-        return ["calls list", f"calls list --system {server.address}", f"vps calls {server.name}",
+        return ["calls list", f"calls list --system {server.address}", f"server calls {server.name}",
                 f"calls trace --system {server.address} --call {record['id']}",
-                f"vps trace {server.name} --call {record['id']}", f"vps trace {server.name} --account {call.caller.account}"]
+                f"server trace {server.name} --call {record['id']}", f"server trace {server.name} --account {call.caller.account}"]
 
     with lab.checks.that("a customer reads his own calls, and no others"):
         expect("closed", [line for line in ways_to(own, mine, my_record) if mine.call_id not in seen_by("carl", line)], [])
-        ways = [*ways_to(other, theirs, their_record), f"vps trace {own.name} --call {their_record['id']}"]
+        ways = [*ways_to(other, theirs, their_record), f"server trace {own.name} --call {their_record['id']}"]
         expect("open", [line for line in ways if theirs.call_id in seen_by("carl", line)], [])
     with lab.checks.that("a viewer reads none"):
-        require(own.name in seen_by("vera", "vps list"), "her token does not work")
+        require(own.name in seen_by("vera", "server list"), "her token does not work")
         expect("open", [line for line in ways_to(own, mine, my_record) if mine.call_id in seen_by("vera", line)], [])
     with lab.checks.that("reading is audited"):
         wait("a record", lambda: lab.rows("audit list calls.read --user carl@example.net --result success"), 30, pause=1)
@@ -166,7 +166,7 @@ def privacy(lab: Hoster) -> None:
                                capture_output=True, text=True, check=False)
         expect("files", found.stdout.split(), [])
     with lab.checks.that("a customer can choose to have no messages kept"):
-        lab.host.palisade(f"calls keep --partition {own.customer} --message-days 0 --confirm")
+        lab.host.palisade(f"calls keep --customer {own.customer} --message-days 0 --confirm")
         time.sleep(3)
         [record] = own.records(place([Call(own.phone(), ECHO, 1)]))
         expect("messages", own.trace(f"--call {record['id']}"), [])
@@ -186,7 +186,7 @@ def move(lab: Hoster) -> None:
     for target in (second, lab.host):
         calls += place([Call(server.phone(), server.phone(), 2)])
         server.records(calls)
-        lab.when_free(f"vps move {server.name} --to {target.name}")
+        lab.when_free(f"server move {server.name} --to {target.name}")
         server.await_sip()
         time.sleep(3)
     with lab.checks.that("the list, the figures and the traces cover both hosts"):
@@ -199,7 +199,7 @@ def move(lab: Hoster) -> None:
         second.power_off()
         _, record = server.records(calls)
         expect("gaps", server.gaps(), [])
-        said = subprocess.run(lab.command(f"vps trace {server.name} --call {record['id']}"), capture_output=True, text=True, check=False)
+        said = subprocess.run(lab.command(f"server trace {server.name} --call {record['id']}"), capture_output=True, text=True, check=False)
         require(second.name in said.stderr, f"it says: {said.stderr}")
     with lab.checks.that("its messages are back after its power cut"):
         second.power_on()

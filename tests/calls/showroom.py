@@ -12,7 +12,7 @@ from hoster import PASSWORD, Hoster
 from peers import Call, place, register
 from rack import Failure
 
-USERS = {"olga@example.net": "administrator", "vera@example.net": "viewer", "carl@example.net": "partition-admin --partition acme"}
+USERS = {"olga@example.net": "administrator", "vera@example.net": "viewer", "carl@example.net": "partition-admin --customer acme"}
 # Seconds between registrations: slow enough for a forgotten line, which is not blocked.
 PACE = 30
 
@@ -48,7 +48,7 @@ def show(lab: Hoster, door: socket.socket) -> None:
         register(desks[account])
     threading.Thread(target=admit, args=(door, lab.host.address), daemon=True).start()
     print(f"console   https://127.0.0.1:{door.getsockname()[1]}\nusers     {' '.join(USERS)}\npassword  {PASSWORD}\n"
-          f"shell     {shlex.join(lab.host.enter(lab.program, '--config', lab.host.configuration))} vps calls {server.name}\n"
+          f"shell     {shlex.join(lab.host.enter(lab.program, '--config', lab.host.configuration))} server calls {server.name}\n"
           "ready", flush=True)
     while True:
         for desk in desks.values():

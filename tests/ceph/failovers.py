@@ -95,7 +95,7 @@ def customer(lab: Room, number: int) -> Iterator[Dialler]:
             Dialler([Line("10.77.0.210", address, phone.account)]) as dialler:
         expect("silent phones", dialler.silent(dialler.lines, time.monotonic(), PATIENCE), [])
         yield dialler
-    lab.do("vps delete pbx --yes --purge")
+    lab.do("server remove pbx --yes --purge")
 
 
 def evidence(lab: Room, earlier_journal: str) -> str:

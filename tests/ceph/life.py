@@ -70,7 +70,7 @@ def set_up(lab: Room) -> None:
 
 def move(lab: Room, options: str, host: str, pool: str) -> None:
     lab.write("pbx", f"{host}-{pool}")
-    lab.do(f"vps move pbx {options}")
+    lab.do(f"server move pbx {options}")
     lab.holds("pbx", f"{host}-{pool}")
     server = lab.server("pbx")
     expect("its place", (server["host"]["name"], server["pool"]), (host, pool))
@@ -79,11 +79,11 @@ def move(lab: Room, options: str, host: str, pool: str) -> None:
 def moves(lab: Room) -> None:
     for options, host, pool in ((f"--pool {LOCAL}", "h1", LOCAL), ("--pool shared", "h1", "shared"),
                                 (f"--to h2 --pool {LOCAL}", "h2", LOCAL), ("--to h1 --pool shared", "h1", "shared")):
-        with lab.that(f"`vps move {options}` loses no write"):
+        with lab.that(f"`server move {options}` loses no write"):
             move(lab, options, host, pool)
     with lab.that("a move within the pool copies nothing, fences nobody and loses no write"):
         lab.write("pbx", "early")
-        lab.do("vps snapshot pbx early")
+        lab.do("server snapshot pbx early")
         before = set(lab.ceph.blocklist())
         move(lab, "--to h2", "h2", "shared")
         task = lab.tasks("move")[0]
@@ -91,41 +91,41 @@ def moves(lab: Room) -> None:
         expect("fenced", set(lab.ceph.blocklist()) - before, set())
         lab.await_release(lab.hosts[0], lab.server("pbx"))
     with lab.that("a snapshot has followed, and the server goes back to it"):
-        lab.do("vps rollback pbx early --yes")
+        lab.do("server rollback pbx early --yes")
         lab.holds("pbx", "early")
 
 
 def copies(lab: Room) -> None:
     lab.write("pbx", "copied")
     with lab.that("a clone has the data, in an image of its own"):
-        lab.do("vps clone pbx twin")
+        lab.do("server clone pbx twin")
         lab.holds("twin", "copied")
         expect("its clients", len(lab.ceph.clients(image_of(lab.server("twin")))), 1)
     with lab.that("a quota holds"):
-        lab.do("vps set twin --disk 64M")
+        lab.do("server set twin --disk 64M")
         said = lab.sh("twin", "dd if=/dev/zero of=/big bs=1M count=100 2>&1 || true; rm /big")
         expect(f"the quota ends `dd` ({said})", "quota exceeded" in said, True)
     with lab.that("an export is imported"):
-        lab.do(f"vps export pbx --out {lab.folder}/pbx.tar.zst")
-        lab.do(f"vps import {lab.folder}/pbx.tar.zst --as imported --isolated --host h3 --pool shared")
+        lab.do(f"server export pbx --out {lab.folder}/pbx.tar.zst")
+        lab.do(f"server import {lab.folder}/pbx.tar.zst --as imported --isolated --host h3 --pool shared")
         lab.holds("imported", "copied")
     with lab.that("a server is made from an added image"):
         lab.host.run("sh", "-ec", f"""umask 022; mkdir {lab.folder}/tree; cd {lab.folder}/tree; mkdir bin sbin etc; cp /bin/busybox bin
             for name in bin/sh bin/cat bin/true sbin/init; do ln -s /bin/busybox $name; done
             echo root:x:0:0::/:/bin/sh >etc/passwd; echo 'root:*:1::::::' >etc/shadow; echo added >mark""")
         lab.do(f"image add small {lab.folder}/tree")
-        lab.host.palisade("vps create added --image small --host h3 --pool shared --memory 64M --grace 1 --root-password-stdin", PASSWORD)
+        lab.host.palisade("server add added --image small --host h3 --pool shared --memory 64M --grace 1 --root-password-stdin", PASSWORD)
         lab.holds("added", "added")
     with lab.that("a backup in restic is checked and restored"):
         lab.do(f"backup dataset add vault --host h2 --restic {lab.folder}/restic")
-        lab.do("backup job add nightly --dataset vault --vps pbx")
+        lab.do("backup job add nightly --dataset vault --servers pbx")
         lab.when_free("backup job run nightly")
         lab.do("backup check pbx")
         lab.do("backup restore pbx --as restored --isolated")
         lab.holds("restored", "copied")
     with lab.that("a backup in another host's local pool replaces the data"):
         lab.do("backup dataset add near --host h3")
-        lab.do("backup job add hourly --dataset near --vps pbx")
+        lab.do("backup job add hourly --dataset near --servers pbx")
         lab.when_free("backup job run hourly")
         lab.write("pbx", "spoilt")
         lab.do("backup restore pbx --replace --yes")
@@ -134,14 +134,14 @@ def copies(lab: Room) -> None:
 
 
 def restarts(lab: Room) -> None:
-    lab.do("vps set pbx --failover manual  # The server must wait for its host.")
+    lab.do("server set pbx --failover manual  # The server must wait for its host.")
     host = lab.host_of("pbx")
     with lab.that("a server runs on through a restart of the engine service"):
         first = host.first_process("pbx")
         host.signal("engines", signal.SIGKILL)
         host.repair()
         lab.write("pbx", "restarted", is_synced=True)
-        lab.when_free("vps snapshot pbx restarted")
+        lab.when_free("server snapshot pbx restarted")
         expect("its first process", host.first_process("pbx"), first)
     with lab.that("it comes back with its host after a power cut"):
         host.power_off()
@@ -172,7 +172,7 @@ def removal(lab: Room) -> None:
         refused(lab.host_of("pbx"), "storage remove shared", "pbx|server")
     with lab.that("deleted servers leave nothing in Ceph"):
         for server in lab.host.servers():
-            lab.do(f"vps delete {server['name']} --yes --purge")
+            lab.do(f"server remove {server['name']} --yes --purge")
         wait("images and claims go", lambda: not re.search(r"rbd_data|rbd_id|claims", lab.ceph.run("rados", "--pool", POOL, "ls")), pause=2)
     with lab.that("the pool is removed with its key"):
         for host in lab.hosts:

@@ -13,10 +13,10 @@ def machine(lab: Room) -> None:
     disk = f"{image_of(server)}-disk"
     writer.stop()
     with lab.that("a snapshot is taken while it runs"):
-        lab.do("vps snapshot pbx early")
+        lab.do("server snapshot pbx early")
     early, writer = writer, Writer((address, 3306))
     with lab.that("it moves live without a copy, and a connection goes on"):
-        lab.do("vps move pbx --to h2 --live")
+        lab.do("server move pbx --to h2 --live")
         task = lab.tasks("move")[0]
         expect("it is live, and keeps the volume", (task["live"], task["keeps_volume"]), (True, True))
         writer.await_rows()
@@ -29,12 +29,12 @@ def machine(lab: Room) -> None:
         expect(f"missing of {writer.acknowledged} rows", writer.missing_at(address), 0)
     lab.heal()
     with lab.that("it goes back to the snapshot, and with that into a local pool and back"):
-        lab.do("vps stop pbx")
-        lab.do("vps rollback pbx early --yes")
+        lab.do("server stop pbx")
+        lab.do("server rollback pbx early --yes")
         lab.host_of("pbx").palisade("storage init --kind qcow2 --name machines")
-        for line in ("vps move pbx --pool machines", "vps move pbx --pool shared", "vps start pbx"):
+        for line in ("server move pbx --pool machines", "server move pbx --pool shared", "server start pbx"):
             lab.do(line)
         expect("earlier rows that are missing, and whether later ones are", (early.missing_at(address), 0 < writer.missing_at(address)), (0, True))
     with lab.that("its deletion leaves no image"):
-        lab.do("vps delete pbx --yes --purge")
+        lab.do("server remove pbx --yes --purge")
         wait("the images go", lambda: not lab.ceph.ask(f"rbd ls {POOL}"), pause=2)

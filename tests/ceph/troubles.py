@@ -39,7 +39,7 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
                                      f"of={lab.host.engines}/pools/shared/{lab.server('pbx')['id']}/mount/{word}")
             with lab.that("a server in a local pool is served as ever"):
                 lab.write("local", word, is_synced=True)
-                for line in (f"vps snapshot local {word}", "vps restart local", "vps list", "storage list"):
+                for line in (f"server snapshot local {word}", "server restart local", "server list", "storage list"):
                     lab.host.palisade(line, seconds=90)
                 wait("it answers", lambda: answering([lab.addresses["local"]]))
             time.sleep(max(began + LASTS - time.monotonic(), 0))
@@ -52,7 +52,7 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
     with lab.that("afterwards the server goes on, and was neither moved nor restarted"):
         wait("the alert ends", lambda: "ceph-down" not in open_alerts(lab.host), pause=1)
         lab.write("pbx", word, is_synced=True)
-        lab.do(f"vps snapshot pbx {word}")
+        lab.do(f"server snapshot pbx {word}")
         expect("takeovers, and its first process", (lab.tasks("takeover"), lab.host.first_process("pbx")), ([], first))
 
 
@@ -62,7 +62,7 @@ def lose_link(lab: Room) -> None:
     lab.drop(f"ip saddr {cut.address} ip daddr {ceph}", f"ip saddr {ceph} ip daddr {cut.address}")
     lab.sh("pbx", "trap '' HUP; dd if=/mark of=/waiting conv=fsync >/dev/null 2>&1 &")
     wait("the alert", lambda: "ceph-down" in open_alerts(cut), pause=1)
-    cut.palisade("vps takeover pbx --no-wait")
+    cut.palisade("server takeover pbx --no-wait")
     await_fence(lab, cut, [])
     write_late(lab, cut, server)
     lab.await_takeover("pbx", cut)

@@ -114,7 +114,7 @@ def browser(lab: Lab) -> None:
     run("certutil", "-d", f"sql:{store}", "-N", "--empty-password")
     run("certutil", "-d", f"sql:{store}", "-A", "-t", "C,,", "-n", "pebble", "-i", lab.root)
     lab.point(PBX, lab.create("pbx", "--memory 128M", host="h2"))
-    lab.do("partition add bank")
+    lab.do("customer add bank")
     with lab.that("Chromium refuses the host's own certificate, and accepts pebble's"):
         visit("refuse")
         add_console(lab)

@@ -288,8 +288,8 @@ class Lab:
         self.carrier = rack.enter_context(OutboundCarrier())
         # The server's host, and one that is asked about it.
         self.host, self.other = rack.hosts[0], rack.hosts[2]
-        self.do(f"partition add {CUSTOMER}")
-        self.host.palisade(f"vps create {SERVER} --partition {CUSTOMER} --host h1 --network LAN --address {ADDRESS} --disk 1G "
+        self.do(f"customer add {CUSTOMER}")
+        self.host.palisade(f"server add {SERVER} --customer {CUSTOMER} --host h1 --network LAN --address {ADDRESS} --disk 1G "
                            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
         self.inside(SET_UP)
         rack.copy_routinely()
@@ -343,10 +343,10 @@ class Lab:
         run("ip", "link", "set", host.name, "up")
 
     def uplink_without_failover(self) -> Iterator[None]:
-        self.do(f"vps set {SERVER} --failover manual  # The server would leave the break behind, as in `failover-uplink`.")
+        self.do(f"server set {SERVER} --failover manual  # The server would leave the break behind, as in `failover-uplink`.")
         yield from self.uplink()
         wait("the alert about the uplink ends", lambda: "uplink-down" not in self.look().kinds, pause=1)
-        self.do(f"vps set {SERVER} --failover default")
+        self.do(f"server set {SERVER} --failover default")
 
     def bridge(self) -> Iterator[None]:
         self.host.run("ip", "link", "delete", "br0")
@@ -416,9 +416,9 @@ class Lab:
         self.do(f"unblock {OFFICE}")
 
     def customers_denylist(self) -> Iterator[None]:
-        self.do(f"deny {OFFICE} --partition {CUSTOMER} --confirm")
+        self.do(f"deny {OFFICE} --customer {CUSTOMER} --confirm")
         yield
-        self.do(f"deny remove {OFFICE} --partition {CUSTOMER}")
+        self.do(f"deny remove {OFFICE} --customer {CUSTOMER}")
 
     def against_strangers(self, line: str, undo: str) -> Iterator[None]:
         """A list that may spare known phones. A stranger shows that it is in force."""
@@ -432,7 +432,7 @@ class Lab:
         return self.against_strangers(f"settings geo deny {COUNTRY} --confirm", "settings geo off")
 
     def customers_countries(self) -> Iterator[None]:
-        return self.against_strangers(f"partition countries {CUSTOMER} --deny {COUNTRY}", f"partition countries {CUSTOMER} --off")
+        return self.against_strangers(f"customer countries {CUSTOMER} --deny {COUNTRY}", f"customer countries {CUSTOMER} --off")
 
     def feed(self) -> Iterator[None]:
         with http.server.HTTPServer((GATEWAY, 0), Feed) as server:

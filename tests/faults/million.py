@@ -143,7 +143,7 @@ class Writer(threading.Thread):
 def join(program, work, via, number):
     """Joins a new host with a token, and waits until it has the whole log."""
     name, started = f"h{number}", time.monotonic()
-    token = via.must("cluster", "token", "issue")
+    token = via.must("cluster", "token", "add")
     command = [program, "cluster", "join", "--token", token, "--via", f"{via.address}:{PEERS}", "--name", name, "--watch-only"]
     command += ["--address", f"127.0.0.{number}:{PEERS}", "--console-port", str(CONSOLE), "--data", str(work / name)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -197,7 +197,7 @@ def change_hosts(program, work, hosts):
     writer = Writer(asked)
     writer.start()
     started = time.monotonic()
-    asked.must("cluster", "remove", str(old.number))
+    asked.must("host", "remove", str(old.number))
     until("another host leads", lambda: asked.leader() not in (None, old.number))
     say("old leader removed", host=old.number, seconds=round(time.monotonic() - started, 2))
     vote(asked, 4)
@@ -217,7 +217,7 @@ def change_hosts(program, work, hosts):
     until("another host leads", lambda: asked.leader() not in (None, dead.number))
     say("leader killed", host=dead.number, leader_after_seconds=round(time.monotonic() - started, 2))
     fifth = join(program, work, asked, 5)
-    asked.must("cluster", "remove", str(dead.number))
+    asked.must("host", "remove", str(dead.number))
     vote(asked, 5)
     say("dead host replaced", seconds=round(time.monotonic() - started, 2), **writer.end())
     return [host for host in others if host is not dead] + [fifth]

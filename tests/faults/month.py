@@ -155,14 +155,14 @@ class Month:
         for host in self.hosts:
             host.once_ready(ceph.init_line)
         for customer in self.customers:
-            self.do(f"vps move {customer.server} --pool shared")
+            self.do(f"server move {customer.server} --pool shared")
 
     def is_shared(self, server: str) -> bool:
         return bool(self.host.read(f"/vps/{server}?usage=false").get("shared_with"))
 
     def protect(self) -> None:
         first = self.customers[0].server
-        self.host.palisade(f"vps set {first} --allow-address {FLOATING}")
+        self.host.palisade(f"server set {first} --allow-address {FLOATING}")
         unit = f"[Service]\nExecStartPre=-+/bin/ip address add {FLOATING}/24 dev eth0\n"
         self.host.inside(first, "tee", "/etc/systemd/system/asterisk.service.d/floating.conf", given=unit)
         self.host.inside(first, "ip", "address", "add", f"{FLOATING}/24", "dev", "eth0")
@@ -178,7 +178,7 @@ class Month:
         for customer in self.customers:
             self.exchange.ring(customer)
             if CUSTOMERS[customer.name] == "manual":
-                self.do(f"vps set {customer.server} --failover manual  # Takeovers and restores by hand need a server that waits.")
+                self.do(f"server set {customer.server} --failover manual  # Takeovers and restores by hand need a server that waits.")
         check_closed(self.customers[0])
         self.run_jobs()
 
@@ -245,14 +245,14 @@ class Month:
     def move(self) -> str | None:
         if not (customer := self.at_home()) or not (to := self.other_host(self.host_of(customer.server))):
             return None
-        self.do(f"vps move {customer.server} --to {to.name}")
+        self.do(f"server move {customer.server} --to {to.name}")
         return f"{customer.server} to {to.name}"
 
     def drain(self) -> str | None:
         if self.off() or not (customer := self.at_home()):
             return None
         host, verb = (self.drained, "undrain") if self.drained else (self.host_of(customer.server), "drain")
-        self.do(f"cluster {verb} {host.name} --deadline 1s")
+        self.do(f"host {verb} {host.name} --deadline 1s")
         self.drained = None if self.drained else host
         return f"{verb} {host.name}"
 
@@ -264,7 +264,7 @@ class Month:
         if customer.name in self.with_own_job:
             self.do(f"replication set {customer.name} {target}")
         else:
-            self.do(f"replication add {customer.name} --partition {customer.name} --every 24h --no-measure {target}")
+            self.do(f"replication add {customer.name} --customer {customer.name} --every 24h --no-measure {target}")
             self.do(f"replication run {customer.name}")
             self.with_own_job.add(customer.name)
         return f"{customer.name} to {to.name}"
@@ -276,10 +276,10 @@ class Month:
         self.count += 1
         if not (label := self.snapshots.pop(customer.name, None)):
             self.snapshots[customer.name] = f"s{self.count}"
-            self.do(f"vps snapshot {customer.server} s{self.count}")
+            self.do(f"server snapshot {customer.server} s{self.count}")
             return f"snapshot of {customer.server}"
         had = voicemails_in(self.host, customer.server)
-        said = self.do(f"vps rollback {customer.server} {label} --yes")
+        said = self.do(f"server rollback {customer.server} {label} --yes")
         [kept] = set(re.findall(r"before-rollback-\d+", said))
         [point] = [own["id"] for own in self.host.read(f"/vps/{customer.server}/points?per=200")["items"] if own["keeper"] == kept]
         if lost := had - self.look_at(f"backup restore {point} --as {customer.server}-old --isolated"):
@@ -292,10 +292,10 @@ class Month:
         if self.off() or not (customer := self.at_home()):
             return None
         if self.choose({"good": True, "bad": False}):
-            self.do(f"vps update {customer.server} -- touch /etc/updated")
+            self.do(f"server update {customer.server} -- touch /etc/updated")
             return f"{customer.server} well"
         try:
-            self.do(f"vps update {customer.server} -- rm /usr/sbin/asterisk /absent")
+            self.do(f"server update {customer.server} -- rm /usr/sbin/asterisk /absent")
         except Failure as failure:
             if "was rolled back" not in str(failure):
                 raise
@@ -305,13 +305,13 @@ class Month:
     def look_at(self, restore: str) -> set[str]:
         """The voicemails in a point. A drained host takes no server, not even for a look."""
         if self.drained:
-            self.do(f"cluster undrain {self.drained.name} --deadline 1s")
+            self.do(f"host undrain {self.drained.name} --deadline 1s")
             self.drained = None
         self.do(restore)
         name = restore.partition("--as ")[2].split()[0]
         found = voicemails_in(self.host, name)
-        self.host.palisade(f"vps stop {name} --grace 0")
-        self.do(f"vps delete {name} --yes")
+        self.host.palisade(f"server stop {name} --grace 0")
+        self.do(f"server remove {name} --yes")
         return found
 
     def copy(self) -> str | None:
@@ -319,11 +319,11 @@ class Month:
         if self.off() or self.drained or not (customer := self.at_home()):
             return None
         if self.copies:
-            self.do(f"vps delete {self.copies[0]} --yes")
+            self.do(f"server remove {self.copies[0]} --yes")
             return f"delete {self.copies.pop()}"
-        line = self.choose({"clone": f"vps clone {customer.server} trial", "restore": f"backup restore {customer.server} --as trial"})
+        line = self.choose({"clone": f"server clone {customer.server} trial", "restore": f"backup restore {customer.server} --as trial"})
         self.do(line)
-        self.do("vps set trial --exclude-from-backup always")
+        self.do("server set trial --exclude-from-backup always")
         self.copies.append("trial")
         # Asterisk shows the second word once its request has had no answer for 32 s.
         wait("the copy tries to register", lambda: re.search("Unregistered|Rejected", self.registrations("trial")), pause=1)
@@ -345,8 +345,8 @@ class Month:
             self.do(self.silent.pop(customer.name))
             return line
         is_suspended = customer.name in self.at_site or self.choose({"suspend": True, "stop": False})
-        lines = (f"partition suspend {customer.name} --reason unpaid --confirm", f"partition resume {customer.name}")
-        line, self.silent[customer.name] = lines if is_suspended else (f"vps stop {customer.server}", f"vps start {customer.server}")
+        lines = (f"customer suspend {customer.name} --reason unpaid --confirm", f"customer resume {customer.name}")
+        line, self.silent[customer.name] = lines if is_suspended else (f"server stop {customer.server}", f"server start {customer.server}")
         self.do(line)
         owner = self.site if customer.name in self.at_site else self.host
         wait(f"{customer.server} stops", lambda: owner.read(f"/vps/{customer.server}?usage=false")["state"] == "stopped", pause=1)
@@ -389,12 +389,12 @@ class Month:
             hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
             self.compare(own.server, dead, [answer.get(own.server) for answer in answers])
             if can_restore and own.server not in newest and hold == "manual":
-                self.do(f"vps delete {own.server} --yes")
+                self.do(f"server remove {own.server} --yes")
                 self.do(f"backup restore {own.server}")
                 self.snapshots.pop(own.name, None)
                 done.append(f", {own.server} is restored ({hold})")
             elif hold:
-                self.do(f"vps takeover {own.server} --force --i-know-the-source-is-off")
+                self.do(f"server takeover {own.server} --force --i-know-the-source-is-off")
                 done.append(f", {own.server} is taken over ({hold})")
         for server, text in newest.items():
             self.settle()

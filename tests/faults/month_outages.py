@@ -101,7 +101,7 @@ class Follower:
 
     def __init__(self, python: Path, hosts: list[Host], customer: str | None) -> None:
         host, self.customer = hosts[0], customer
-        email, reach = f"{customer or 'all'}@example.net", f"--partition {customer}" if customer else ""
+        email, reach = f"{customer or 'all'}@example.net", f"--customer {customer}" if customer else ""
         host.palisade(f"user add {email} --role auditor {reach}")
         token = re.findall(r"\S{40,}", host.palisade(f"token add follow --user {email}"))[0]
         self.output = host.folder.parent / f"follow-{customer or 'all'}.jsonl"

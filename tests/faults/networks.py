@@ -132,7 +132,7 @@ class Lab:
         # The addresses that one host must announce.
         self.routed: set[str] = set()
         for template, customer in CUSTOMERS.items():
-            self.first.palisade(f"partition add {customer}")
+            self.first.palisade(f"customer add {customer}")
             for host in rack.hosts:
                 templates.give(host, template)
 
@@ -141,7 +141,7 @@ class Lab:
 
     def create(self, template: str, network: str) -> System:
         self.systems.append(system := System(template, ""))
-        self.first.palisade(f"vps create {system.name} --template {template} --partition {CUSTOMERS[template]} --network {network} --host h1")
+        self.first.palisade(f"server add {system.name} --template {template} --customer {CUSTOMERS[template]} --network {network} --host h1")
         system.address = self.show(system)["address"]
         wait(f"{system.name} has booted", lambda: self.first.inside(
             system.name, "sh", "-c", f"systemctl is-active {template} || true").strip() == "active", pause=1)
@@ -155,7 +155,7 @@ class Lab:
             system = self.create(template, "INSIDE")
             system.address, system.port, system.audio = address, port, audio
             for ports in (f"udp {port} --to-port 5060", f"tcp {port} --to-port 5060", f"udp {audio[0]}-{audio[-1]}"):
-                self.first.palisade(f"vps forward add {system.name} {ports} --at {address}")
+                self.first.palisade(f"server forward add {system.name} {ports} --at {address}")
             self.await_restart(system, audio)
 
     def await_restart(self, system: System, audio: range) -> None:
@@ -253,7 +253,7 @@ class Lab:
 
     def move(self) -> None:
         for system in self.systems:
-            self.rack.when_free(f"vps move {system.name} --to h2")
+            self.rack.when_free(f"server move {system.name} --to h2")
             if system.audio and system is self.systems[0]:
                 self.check("two hosts have a server behind the one address")
         self.check_phones("both have moved to h2")
@@ -310,7 +310,7 @@ def single(rack: Rack, checks: Checks) -> list[float]:
     with checks.that("the hook succeeds for an address that is routed here already"):
         lab.first.run("env", "-i", f"PALISADE_ADDRESS={addresses[0]}", lab.first.engines / "hooks" / HOOK)
     api.is_locked, system = True, lab.systems[0]
-    rack.when_free(f"vps move {system.name} --to h3")
+    rack.when_free(f"server move {system.name} --to h3")
     with checks.that("while the provider refuses, the hook is repeated, the server is not shown as reachable, and an alert opens"):
         def has_told() -> bool:
             shown = lab.show(system)
@@ -336,16 +336,16 @@ def forwards_at_host(rack: Rack, checks: Checks) -> None:
     system = lab.systems[0]
     for ports in ("tcp 22", "tcp 7100", "tcp 8443", "udp 4789", "udp 4700-4799", "udp 5070"):
         with checks.that(f"a forward of {ports} is refused"):
-            before = lab.first.palisade(f"vps forward list {system.name}")
+            before = lab.first.palisade(f"server forward list {system.name}")
             with contextlib.suppress(Failure):
-                lab.first.palisade(f"vps forward add {system.name} {ports} --at {system.address}")
-            expect("the forwards", lab.first.palisade(f"vps forward list {system.name}"), before)
+                lab.first.palisade(f"server forward add {system.name} {ports} --at {system.address}")
+            expect("the forwards", lab.first.palisade(f"server forward list {system.name}"), before)
     lab.open_offices()
     lab.move()
     with checks.that("`readiness` says that the forwards end with their host"):
         expect("the servers of `forward_at_host`", lab.bound_to_host(), set(lab.phones))
     with checks.that("a removed forward is closed, and the neighbour's stays"), Client(next(lab.addresses), system) as client:
-        lab.first.palisade(f"vps forward remove {system.name} udp 5060")
+        lab.first.palisade(f"server forward remove {system.name} udp 5060")
         wait("ten requests without an answer", lambda: not any(client.is_answered() for _ in range(10)), SOON, pause=1)
         lab.await_answer(lab.systems[1])
 

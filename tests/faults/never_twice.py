@@ -276,7 +276,7 @@ class Trial:
         wait("h1 stops its old servers", lambda: not self.source.processes("registrar"))
         self.rack.settle()
         self.watcher.judge()
-        self.rack.when_free("vps failback --all-of h1 --now")
+        self.rack.when_free("server failback --all-of h1 --now")
         self.await_home()
         self.watcher.judge()
 
@@ -445,7 +445,7 @@ def control(options: argparse.Namespace, network: str) -> None:
         trial.cut()
         # The force applies only once h1 counts as inactive.
         wait("h1 is inactive", lambda: trial.leader.read("/cluster")["hosts"][0]["status"] == "inactive", pause=1)
-        trial.leader.once_ready(f"vps takeover {SERVERS[0]} --force --i-know-the-source-is-off --no-wait")
+        trial.leader.once_ready(f"server takeover {SERVERS[0]} --force --i-know-the-source-is-off --no-wait")
         wait("a forced takeover", lambda: target.processes("registrar"), pause=1)
         time.sleep(OVERLAP)
         try:

@@ -89,11 +89,11 @@ class Trial:
 
     def add_customer(self, number: int) -> Line:
         first, name, began = self.rack.hosts[0], f"customer{number}-pbx", time.monotonic()
-        first.palisade(f"partition add customer{number} --template {TEMPLATE}")
+        first.palisade(f"customer add customer{number} --template {TEMPLATE}")
         wait(f"{name} would fail over", lambda: any(name in host["fail_over"] for host in first.read("/readiness")["hosts"]))
         server = first.read(f"/vps/{name}?usage=false")
         copy = next(task for task in first.read("/vps-tasks")["items"] if task["kind"] == "replicate")
-        print(f"{name} on {server['host']['name']} would fail over {time.monotonic() - began:.1f} s after `partition add` began; "
+        print(f"{name} on {server['host']['name']} would fail over {time.monotonic() - began:.1f} s after `customer add` began; "
               f"its full copy took {copy['duration_ms'] / 1000:.1f} s", flush=True)
         address = self.rack.addresses[name] = server["address"]
         wait(f"{name} answers", lambda: answering([address]))
@@ -144,7 +144,7 @@ class Trial:
         if len(alarms) != 1 or dead.name not in alarms[0]:
             raise Failure("not one mail has told of it")
         dead.power_on()
-        other.once_ready(f"vps failback --all-of {dead.name} --now")
+        other.once_ready(f"server failback --all-of {dead.name} --now")
         self.ring(time.monotonic())
 
     def shut_down(self, host: Host, other: Host) -> None:

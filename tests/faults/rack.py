@@ -218,7 +218,7 @@ class Host:
 
     def inside(self, server: str, *words: str, given: str = "") -> str:
         """Runs a command in a server."""
-        command = self.enter("timeout", PATIENCE, self.program, "vps", "exec", server, "--config", self.configuration, "--", *words)
+        command = self.enter("timeout", PATIENCE, self.program, "server", "exec", server, "--config", self.configuration, "--", *words)
         done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
         if done.returncode:
             raise Failure(f"`{' '.join(words)}` in {server}: {done.stdout}{done.stderr}".strip())
@@ -451,7 +451,7 @@ class Rack(contextlib.ExitStack):
         self.hosts.append(host := Host(self.program, self.folder / "hosts", len(self.hosts) + 1))
         host.boot()
         host.run(self.program, "cluster", "join", "--via", f"{member.address}:7100", "--name", host.name, "--device", "br0",
-                 "--address", f"{host.address}:7100", "--data", host.folder, given=member.palisade("cluster token issue"))
+                 "--address", f"{host.address}:7100", "--data", host.folder, given=member.palisade("cluster token add"))
         host.repair()
         host.once_ready(f"storage init --loop {pool}")
         return host
@@ -478,7 +478,7 @@ class Rack(contextlib.ExitStack):
     def create(self, name: str, options: str, given: str = "", host: str = "h1", on: str = "10.77.0.") -> str:
         """Makes a server, and returns its address, which begins with `on`."""
         address = self.addresses[name] = f"{on}{FIRST_SERVER + len(self.addresses)}"
-        self.hosts[0].palisade(f"vps create {name} --host {host} --address {address} {options}", given)
+        self.hosts[0].palisade(f"server add {name} --host {host} --address {address} {options}", given)
         return address
 
     def all_answer(self) -> bool:

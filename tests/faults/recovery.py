@@ -60,7 +60,7 @@ class Company:
         self.h1.palisade("site add offsite", self.site.palisade("site invite main"))
         self.site.palisade("site map main LAN --to LAN")
         self.h1.palisade("backup job add nightly --dataset cloud --every 24h")
-        self.h1.palisade("replication add geo --to-site offsite --partition acme --every 24h --no-measure")
+        self.h1.palisade("replication add geo --to-site offsite --customer acme --every 24h --no-measure")
         for line in ("backup job run nightly", "replication run geo"):
             self.h1.palisade(line)
         self.h1.copy_routinely()
@@ -141,7 +141,7 @@ class Company:
         self.h3.power_off()
         shutil.rmtree(self.h3.data() / "wal")
         self.await_inactive(self.h1, self.h3)
-        self.h1.once_ready("cluster remove h3 --yes")
+        self.h1.once_ready("host remove h3 --yes")
         self.h3 = self.rack.join_host(self.h1, pool="4G")
         wait("three hosts vote", lambda: sorted(host["role"] for host in self.h1.read("/cluster")["hosts"]
                                                if host["status"] == "active") == ["follower", "follower", "leader"], pause=1)
@@ -155,7 +155,7 @@ class Company:
             self.h2, self.h3 = self.h3, self.h2
         self.h1.power_off()
         wait("acme-pbx fails over", lambda: self.h2.read("/vps/acme-pbx?usage=false")["host"]["name"] == self.h2.name, pause=1)
-        self.h2.palisade("vps delete bolt-pbx --yes")
+        self.h2.palisade("server remove bolt-pbx --yes")
         self.h2.palisade("backup restore bolt-pbx")
         self.serves(self.h2, self.acme, self.bolt)
         wait("acme-pbx is copied again without a person", lambda: any(
@@ -187,7 +187,7 @@ class Company:
         file.write_bytes(content)
         last.palisade("recover --accept-tail-loss")
         last.start("serve")
-        last.once_ready("vps restart acme-pbx")
+        last.once_ready("server restart acme-pbx")
         self.serves(last, self.acme, self.bolt)
         began = datetime.now(UTC)
         last.once_ready("backup job run nightly")
@@ -280,8 +280,8 @@ def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
         former = restore.partition("--as ")[2].split()[0]
         if differing := before_death ^ voicemails_in(first, former):
             raise Failure(f"the data left behind is not that of {dead.name} at its death: see the voicemails {sorted(differing)}")
-        first.palisade(f"vps stop {former} --grace 0")
-        first.once_ready(f"vps delete {former} --yes")
+        first.palisade(f"server stop {former} --grace 0")
+        first.once_ready(f"server remove {former} --yes")
         wait("that alert ends", lambda: all(own["kind"] != "left-behind" for own in first.read("/alerts")["items"]), pause=1)
         watcher.judge()
 

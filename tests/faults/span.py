@@ -167,7 +167,7 @@ def span(rack: Rack, checks: Checks) -> None:
         first.palisade(f"network add {network}")
     places = {"outside": Place(os.getpid(), ROUTER), "outside6": Place(os.getpid(), ROUTER6)}
     for name, (network, address, host) in SERVERS.items():
-        first.palisade(f"vps create {name} --network {network} --address {address} --host h{host} --memory 64M --grace 2")
+        first.palisade(f"server add {name} --network {network} --address {address} --host h{host} --memory 64M --grace 2")
         places[name] = Place(rack.hosts[host - 1].first_process(name), address)
     with checks.that("a guest knows the tunnel's MTU"):
         expect("the MTU", int(first.inside("inside1", "cat", "/sys/class/net/eth0/mtu")), MTU)
@@ -175,7 +175,7 @@ def span(rack: Rack, checks: Checks) -> None:
     check_entrances(rack, checks, places)
     print("  inside1, public1 and six1 move to h3", flush=True)
     for name in ("inside1", "public1", "six1"):
-        rack.when_free(f"vps move {name} --to h3")
+        rack.when_free(f"server move {name} --to h3")
         places[name].process = third.first_process(name)
     check_ways(rack, checks, places)
     check_detour(rack, checks, places)

@@ -197,8 +197,8 @@ class Customer:
         self.address = rack.addresses[self.server] = f"10.77.0.{20 + place}"
         # The callers whose voicemails the system has acknowledged.
         self.voicemails: set[str] = set()
-        host.palisade(f"partition add {name}")
-        host.palisade(f"vps create {self.server} --partition {name} --host {host.name} --network LAN --address {self.address} "
+        host.palisade(f"customer add {name}")
+        host.palisade(f"server add {self.server} --customer {name} --host {host.name} --network LAN --address {self.address} "
                       f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
         dialled = "&".join(f"PJSIP/{100 + own}" for own in range(len(transports)))
         script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled)

@@ -85,7 +85,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
     // A container's port would get a link-local address, at which Chromium aborts its requests.
     let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
     output_of(lab.cluster.network.run_in(Host1, "/bin/sh").args(["-c", no_ipv6]));
-    lab.run("vps create pbx1");
+    lab.run("server add pbx1");
     // A customer's browser comes from this address, which is none of the host's own.
     output_of(
         lab.cluster
@@ -117,7 +117,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
 fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
     let Some(mut lab) = has_browser(OF_SITES).then(|| Lab::start(OF_SITES)).flatten() else { return };
     // The browser runs at a host without containers, whose ports would disturb it.
-    lab.run("vps create pbx1 --host host1 --template registrar --grace 1");
+    lab.run("server add pbx1 --host host1 --template registrar --grace 1");
     lab.add_other_cluster(false);
     lab.run_at(ELSEWHERE, "storage init --loop 1G");
     let password = |place| {

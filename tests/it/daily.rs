@@ -132,7 +132,7 @@ fn strict_clients_accept_first_and_renewed_certificates() {
 fn at_a_terminal_removing_a_host_needs_a_yes() {
     let cluster = Cluster::start(1);
     let configuration = cluster.data(0).with_file_name("palisade.toml");
-    let command = format!("{} cluster remove host1 --config {}", binary().display(), configuration.display());
+    let command = format!("{} host remove host1 --config {}", binary().display(), configuration.display());
     let answer = |word: &str| {
         let typed = format!("echo {word} | script --quiet --command '{command}' /dev/null");
         String::from_utf8(Command::new("/bin/sh").args(["-c", &typed]).output().unwrap().stdout).unwrap()

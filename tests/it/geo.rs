@@ -106,7 +106,7 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     let (code, said) = update(&cluster, 2, &["--confirm", "--file", poisoned.to_str().unwrap()]);
     assert_eq!(code, Some(0), "{said}");
     wait_until("every host uses the confirmed database", || all_use(&cluster, 0, &digest_of(&poisoned)));
-    let status = String::from_utf8(cluster.palisade(0, &["geo", "status"]).stdout).unwrap();
+    let status = String::from_utf8(cluster.palisade(0, &["geo", "show"]).stdout).unwrap();
     assert!(status.contains("of 2026-02-20") && status.contains("IP Geolocation by DB-IP"), "{status}");
 }
 

@@ -135,7 +135,7 @@ impl Site {
     }
 
     fn join(&mut self) -> (i32, String) {
-        let (code, issued) = self.run(&["cluster", "token", "issue"]);
+        let (code, issued) = self.run(&["cluster", "token", "add"]);
         assert_eq!(code, 0, "{issued}");
         settled(|| self.cluster.join(issued.lines().next().unwrap(), 0, "host3"))
     }

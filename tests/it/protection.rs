@@ -190,7 +190,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     assert_dropped(&cluster, &attacker, Place::Host2, &ports[1]);
 
     let said = output_of(
-        &mut cluster.palisade(Place::Host1, &["cluster", "exclude", "host2", "--note", "another firewall"]),
+        &mut cluster.palisade(Place::Host1, &["host", "exclude", "host2", "--note", "another firewall"]),
     );
     assert!(said.contains("drops nothing any more"), "{said}");
     let gets_through = |sender: &UdpSocket| {
@@ -228,7 +228,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     gets_through(&attacker);
     assert_eq!(holds(&cluster, attacks_from), [true, false, true]);
 
-    output_of(&mut cluster.palisade(Place::Host3, &["cluster", "include", "host2"]));
+    output_of(&mut cluster.palisade(Place::Host3, &["host", "include", "host2"]));
     wait_until("every kernel drops the attacker again", || holds(&cluster, attacks_from) == [true; 3]);
     assert_dropped(&cluster, &attacker, Place::Host2, &ports[1]);
 }

@@ -131,13 +131,13 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     deny_new_address(&cluster, "10.77.0.121");
     assert!(!is_answered(&cluster, "10.77.0.121"));
 
-    output_of(&mut cluster.palisade(Place::Host2, &["cluster", "exclude", "host1", "--note", "repairs"]));
+    output_of(&mut cluster.palisade(Place::Host2, &["host", "exclude", "host1", "--note", "repairs"]));
     let watches = || cluster.status(Place::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
     wait_until("the host is excluded", watches);
     let (code, said) = selftest(&cluster, Place::Host1, &[]);
     let is_explained = |system| says(&said, system, "excluded this host from protection (repairs)");
     assert!(code == Some(1) && SYSTEMS.into_iter().all(is_explained), "{said}");
-    output_of(&mut cluster.palisade(Place::Host2, &["cluster", "include", "host1"]));
+    output_of(&mut cluster.palisade(Place::Host2, &["host", "include", "host1"]));
     wait_until("the host blocks again", || cluster.is_whole());
 
     output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "watch"]));

@@ -36,13 +36,13 @@ const CHANGES: &[(&str, &str)] = &[
     ("settings endpoints set 10.1.0.20 Reception", "/log_index"),
     ("settings endpoints", "/0/name"),
     ("settings endpoints remove 10.1.0.20", "/log_index"),
-    ("partition add bank", "/name"),
-    ("partition set bank --servers 4", "/log_index"),
+    ("customer add bank", "/name"),
+    ("customer set bank --servers 4", "/log_index"),
     ("customer set bank --display-name Bank --contact it@example.net --note late", "/log_index"),
     ("customer add shop --display-name Grocer", "/name"),
-    ("partition countries bank", "/policy"),
-    ("partition suspend bank", "/state"),
-    ("partition resume bank", "/state"),
+    ("customer countries bank", "/policy"),
+    ("customer suspend bank", "/state"),
+    ("customer resume bank", "/state"),
     ("role add watcher --privilege host.read", "/log_index"),
     ("role remove watcher", "/log_index"),
     ("user add ana@example.net --role administrator", "/url"),
@@ -56,7 +56,7 @@ const CHANGES: &[(&str, &str)] = &[
     ("user sign-out --all", "/ended"),
     ("token create first", "/token"),
     ("token list", "/0/id"),
-    ("token revoke --all", "/log_index"),
+    ("token remove --all", "/log_index"),
     ("notifications set --daily 07:00", "/daily_at"),
     ("notifications choose --user ana@example.net --daily off", "/daily_summary"),
     ("mail remove", "/log_index"),
@@ -68,9 +68,9 @@ const CHANGES: &[(&str, &str)] = &[
     ("license issue --customer Bank --hosts 4 --expires 2200-01-01 --key 1A2B3C4D", "/file"),
     ("update-license --file licenses/1A2B3C4D.license", "/license/key"),
     ("license remove", "/log_index"),
-    ("cluster token issue", "/token"),
-    ("cluster exclude host1", "/log_index"),
-    ("cluster include host1", "/log_index"),
+    ("cluster token add", "/token"),
+    ("host exclude host1", "/log_index"),
+    ("host include host1", "/log_index"),
     ("cluster authority retire", "/retired"),
     ("cluster init --host one=192.0.2.1:7100 --out new", "/hosts/0/configuration"),
     ("projections rebuild", "/0/last_rebuild/outcome"),
@@ -89,17 +89,17 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("history 198.51.100.7", "/0/index"),
     ("explain 198.51.100.7", "/sentence"),
     ("blocks", "/0/address"),
-    ("blocks --partition bank", ""),
-    ("partition forgotten-lines bank", ""),
+    ("blocks --customer bank", ""),
+    ("customer forgotten-lines bank", ""),
     ("allow list", "/1/network"),
     ("allow export", "/1/network"),
     ("deny list", "/0/network"),
     ("deny export", "/0/network"),
     ("feeds list", "/0/name"),
     ("partners list", ""),
-    ("geo status", "/hosts/0/name"),
+    ("geo show", "/hosts/0/name"),
     ("settings show", "/version"),
-    ("vps list", ""),
+    ("server list", ""),
     ("tasks", ""),
     ("image list", ""),
     ("network list", "/0/range"),
@@ -111,8 +111,8 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("backup dataset list", ""),
     ("site list", ""),
     ("site points", ""),
-    ("partition list", "/1/name"),
-    ("partition show bank", "/quota/servers"),
+    ("customer list", "/1/name"),
+    ("customer show bank", "/quota/servers"),
     ("customer show bank", "/note"),
     ("customer list --search it@example --sort trouble --reverse", "/0/contact"),
     ("customer list --search grocer", "/0/health/state"),
@@ -223,7 +223,7 @@ fn commands_print_their_results_as_json() {
         shell.values(line, "json");
         shell.values(line, "jsonl");
     }
-    for line in ["feeds remove one", "network remove LAN", "partition remove bank"] {
+    for line in ["feeds remove one", "network remove LAN", "customer remove bank"] {
         shell.check(line, "/log_index", "json");
     }
     shell.check("cluster authority rotate", "/authority", "json");
@@ -233,7 +233,7 @@ fn commands_print_their_results_as_json() {
     assert!(page.contains(".SH EXAMPLES\n.nf\n  palisade server list"), "{page}");
     secrets_stay_out_of_standard_error(&shell);
     for (line, code, said) in [
-        ("vps show nothing", 3, "nothing"),
+        ("server show nothing", 3, "nothing"),
         ("host show nothing", 3, "`palisade host list`"),
         ("network show nothing", 3, "`palisade network list`"),
         ("host add host2", 2, "`palisade cluster token add`"),
@@ -247,7 +247,7 @@ fn commands_print_their_results_as_json() {
 fn secrets_stay_out_of_standard_error(shell: &Shell) {
     for (line, key) in [
         ("token create second", "token"),
-        ("cluster token issue", "token"),
+        ("cluster token add", "token"),
         ("user one-time-password", "password"),
         ("user link ana@example.net", "url"),
     ] {
@@ -272,12 +272,15 @@ fn bash_completes_the_names_of_a_host_and_is_silent_without_an_answer() {
         assert!(output.stderr.is_empty(), "{output:?}");
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
-    let drain = format!("--config {} cluster drain ho", shell.configuration());
-    assert_eq!(complete(&shell, "vps sn"), "snapshot");
+    let drain = format!("--config {} host drain ho", shell.configuration());
+    assert_eq!(complete(&shell, "server sn"), "snapshot");
     wait_until("the host's name is proposed", || complete(&shell, &drain) == "host1");
 
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    assert_eq!(complete(&shell, &format!("vps show --server http://{} ''", mute.local_addr().unwrap())), "");
+    assert_eq!(
+        complete(&shell, &format!("server show --server http://{} ''", mute.local_addr().unwrap())),
+        ""
+    );
     assert!(shell.cluster.term(0).success());
     assert_eq!(complete(&shell, &drain), "");
 }

@@ -146,10 +146,10 @@ def install(world):
     has(said, "'10.0.0.2' is not an address of this machine", "'eth9' is not a device", "watches eth0")
     password = max(one.sh(start).splitlines()[-1].split(), key=len)
     assert password not in one.sh("journalctl"), "the journal has the password"
-    two.sh(setup, "join\n\n\n\n\n10.0.0.1\n" + one.sh("palisade cluster token issue"))
+    two.sh(setup, "join\n\n\n\n\n10.0.0.1\n" + one.sh("palisade cluster token add"))
     two.sh(start)
     join = re.search("palisade cluster join .*", (SOURCE / "docs/hosts.md").read_text())[0]
-    three.sh(join.replace("proc4", "proc3").replace(".4:", ".3:"), one.sh("palisade cluster token issue"))
+    three.sh(join.replace("proc4", "proc3").replace(".4:", ".3:"), one.sh("palisade cluster token add"))
     three.sh(start)
     world.wait_until_whole()
 
@@ -157,7 +157,7 @@ def install(world):
 def engines(world):
     """The machines have no loop devices, so this ends where a pool would be made."""
     one = world.hosts[0]
-    has(one.sh("palisade vps list"), "does not run; run `sudo palisade setup`")
+    has(one.sh("palisade server list"), "does not run; run `sudo palisade setup`")
     has(one.says("runuser -u palisade -- palisade storage init --loop 8G 2>&1"), "only root can start")
     has(one.says("palisade storage init --loop 8G 2>&1"), "install btrfs-progs")
     has(one.sh("systemctl is-enabled palisade-engines; systemctl is-active palisade-engines"), "enabled", "active")
@@ -245,7 +245,7 @@ def support(world):
     # It closes by itself, and needs no running host. A slow machine may not see it open.
     host.sh("systemctl stop palisade")
     host.says("palisade support open --key helper.pub --for 3s")
-    host.wait_for("palisade support status", "is closed")
+    host.wait_for("palisade support show", "is closed")
     has(helper.says(f"{ssh} -i helper true"), "Connection refused")
     host.sh("systemctl start palisade")
     helper.wait_for("palisade audit list support.close", "systemd")
@@ -254,7 +254,7 @@ def support(world):
 
 
 def support_is_closed(world):
-    assert world.hosts[1].sh("palisade support status; ss -Htln 'sport 2244'") == "remote support is closed\n"
+    assert world.hosts[1].sh("palisade support show; ss -Htln 'sport 2244'") == "remote support is closed\n"
     # And the purge this one.
     world.hosts[1].sh(manual("support.md", "Open"))
 

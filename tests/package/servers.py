@@ -35,7 +35,7 @@ PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
 # The jobs that copy the reference guest every minute, and their commands.
 JOBS = {"offsite": "replication", "geo": "replication", "minutely": "backup job", "to-restic": "backup job"}
 OUTSIDE_JOBS = ("geo", "to-restic")
-LISTS = ["vps list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list", "site list"]
+LISTS = ["server list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list", "site list"]
 RESTIC_PASSWORD = "a password of the upgrade test"
 # A short call waits for so many echoes, which takes about five seconds.
 ECHOES = 16
@@ -216,11 +216,11 @@ def lists_of(host: Machine) -> Row | None:
     if any(not task["ended_at"] or task["cleaning_up"] for task in tasks):
         return None
     lists: Row = {words: rows(host, words) for words in LISTS}
-    for name in (vps["name"] for vps in lists["vps list"]):
-        lists[f"vps show {name}"] = document(host, f"vps show {name}")
-        lists[f"vps points {name}"] = rows(host, f"vps points {name}")
+    for name in (vps["name"] for vps in lists["server list"]):
+        lists[f"server show {name}"] = document(host, f"server show {name}")
+        lists[f"server points {name}"] = rows(host, f"server points {name}")
     # The troubles of the working guest follow the sound of its last calls.
-    for row in (lists["vps show pbx"], *(vps for vps in lists["vps list"] if vps["name"] == "pbx")):
+    for row in (lists["server show pbx"], *(vps for vps in lists["server list"] if vps["name"] == "pbx")):
         del row["troubles"]
     for kind in sorted(set(JOBS.values())):
         for show in (f"{kind} show {job['name']}" for job in lists[f"{kind} list"]):
@@ -264,7 +264,7 @@ def start_guest(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     one.sh("palisade network add LAN 10.77.0.0/24 --bridge br0; palisade network add OTHER 10.78.0.0/24 --bridge br1")
     run(["cp", "--recursive", "--dereference", "--no-preserve=mode", cluster.options.guest, one.root / "srv/image"])
-    one.sh(f"palisade vps create pbx --image /srv/image --network LAN --address {PBX} --grace 120 --root-password-stdin", "Vb7-kq2-Lm9x\n")
+    one.sh(f"palisade server add pbx --image /srv/image --network LAN --address {PBX} --grace 120 --root-password-stdin", "Vb7-kq2-Lm9x\n")
     cluster.registers(cluster.phone, PBX)
     cluster.guest = cluster.asterisk()
     assert cluster.guest.split()[-1] == "TS", f"Asterisk has a special scheduling class: {cluster.guest}"
@@ -299,11 +299,11 @@ def add_jobs(cluster: Cluster) -> None:
     """They keep all that they make, so that no row may leave a list."""
     one = cluster.hosts[0]
     if not cluster.options.defaults:
-        one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --vps pbx --no-measure")
+        one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --servers pbx --no-measure")
         one.sh("palisade backup dataset add vault --host proc3 --keep-last 64")
-        one.sh("palisade backup job add minutely --dataset vault --every 1m --vps pbx")
-    one.sh("palisade replication add geo --to-site far --every 1m --keep 64 --vps pbx --no-measure")
-    one.sh("palisade backup job add to-restic --dataset cloud --every 1m --vps pbx")
+        one.sh("palisade backup job add minutely --dataset vault --every 1m --servers pbx")
+    one.sh("palisade replication add geo --to-site far --every 1m --keep 64 --servers pbx --no-measure")
+    one.sh("palisade backup job add to-restic --dataset cloud --every 1m --servers pbx")
 
 
 def run_job(host: Machine, job: str) -> None:
@@ -314,20 +314,20 @@ def run_job(host: Machine, job: str) -> None:
 
 def take_over_plain_server(cluster: Cluster, name: str, network: str, source: Machine, target: Machine) -> None:
     """Its job stays, and leads back, so that the server can be copied again."""
-    source.sh(f"palisade vps create {name} --network {network} --memory 64M --grace 5 --host {source.name}")
+    source.sh(f"palisade server add {name} --network {network} --memory 64M --grace 5 --host {source.name}")
     for origin, to in ((source, target), (target, source)):
         job = f"{name}-to-{to.name}"
-        origin.sh(f"palisade replication add {job} --to {to.name} --every 24h --vps {name} --no-measure; palisade replication pause {job}")
+        origin.sh(f"palisade replication add {job} --to {to.name} --every 24h --servers {name} --no-measure; palisade replication pause {job}")
         for _ in range(2):
             run_job(origin, job)
         if to is target:
-            has(target.sh(f"palisade vps takeover {name} --to {target.name}"), f"runs on {target.name}")
+            has(target.sh(f"palisade server takeover {name} --to {target.name}"), f"runs on {target.name}")
 
 
 def remove_what_is_left_behind(host: Machine, name: str) -> None:
     """Five minutes after the takeover its alert would change the server's row, in the middle of a comparison."""
-    for point in wait(f"{name} has left data behind", lambda: [row for row in rows(host, f"vps points {name}") if row["kind"] == "diverged"]):
-        host.sh(f"palisade vps points {name} --remove {point['id']}")
+    for point in wait(f"{name} has left data behind", lambda: [row for row in rows(host, f"server points {name}") if row["kind"] == "diverged"]):
+        host.sh(f"palisade server points {name} --remove {point['id']}")
 
 
 def make_a_history(cluster: Cluster) -> None:
@@ -335,16 +335,16 @@ def make_a_history(cluster: Cluster) -> None:
     one, two, three = cluster.hosts
     one.sh("palisade network add TRIALS 10.79.0.0/24")
     take_over_plain_server(cluster, "early", "TRIALS", three, two)
-    one.sh("palisade vps drill early --on proc3")
-    one.sh("palisade vps set early --memory 96M --rule sweep=observe --bad-registrations-per-minute 30 --exclude-from-backup always")
-    one.sh("palisade vps clone early twin; palisade vps move twin --to proc1; palisade vps stop twin; palisade vps rename twin spare")
-    one.sh("palisade vps create remote --network TRIALS --memory 64M --host proc3")
-    one.sh("palisade replication add from-old --to-site far --every 24h --vps remote --no-measure; palisade replication pause from-old")
+    one.sh("palisade server drill early --on proc3")
+    one.sh("palisade server set early --memory 96M --rule sweep=observe --bad-registrations-per-minute 30 --exclude-from-backup always")
+    one.sh("palisade server clone early twin; palisade server move twin --to proc1; palisade server stop twin; palisade server rename twin spare")
+    one.sh("palisade server add remote --network TRIALS --memory 64M --host proc3")
+    one.sh("palisade replication add from-old --to-site far --every 24h --servers remote --no-measure; palisade replication pause from-old")
     run_job(one, "from-old")
     # The first copies are full.
     for _ in range(2):
         cluster.copies_by_schedule("all old")
-    wait("the data that early has left behind has its alert", lambda: "alert" in document(one, "vps show early")["troubles"])
+    wait("the data that early has left behind has its alert", lambda: "alert" in document(one, "server show early")["troubles"])
     cluster.first_lists = cluster.read_lists()
     # For later servers, which would change the counts of a listed network.
     one.sh("palisade network add LATER 10.81.0.0/24")
@@ -354,15 +354,15 @@ def install_during_a_copy(host: Machine, source: Machine, target: Machine, keeps
     """The package restarts the services while one of them sends or receives a copy of about 16 s."""
     name, asked = f"slow-{host.name}", target if host is source else source
     # A new server on a new network, so that no row of a list changes.
-    asked.sh(f"palisade network add {name} 10.80.{host.name[-1]}.0/24; palisade vps create {name} --network {name} --memory 64M --host {source.name}")
-    asked.sh(f"palisade replication add {name} --to {target.name} --every 24h --vps {name} --limit-mbps 1 --no-measure; palisade replication pause {name}")
+    asked.sh(f"palisade network add {name} 10.80.{host.name[-1]}.0/24; palisade server add {name} --network {name} --memory 64M --host {source.name}")
+    asked.sh(f"palisade replication add {name} --to {target.name} --every 24h --servers {name} --limit-mbps 1 --no-measure; palisade replication pause {name}")
     host.sh("mkfifo /run/go; install /dev/stdin /usr/sbin/policy-rc.d", POLICY.format(answer=101 if keeps_engines else 0))
     with ThreadPoolExecutor() as background:
         installed = background.submit(host.sh, manual("upgrade.md", "Upgrade one host"))
         wait("the package is about to restart", lambda: installed.done() or not host.says("test -e /run/waits || echo no"))
         try:
             asked.sh(f"palisade replication run {name} --no-wait")
-            wait("the copy is at work", lambda: any(task["kind"] == "replicate" and task["done_bytes"] for task in rows(asked, f"tasks --vps {name}")))
+            wait("the copy is at work", lambda: any(task["kind"] == "replicate" and task["done_bytes"] for task in rows(asked, f"tasks --servers {name}")))
         finally:
             host.sh("if [ -e /run/waits ]; then echo >/run/go; fi")
         has(installed.result(), "Unpacking palisade", "\nactive\n")
@@ -433,12 +433,12 @@ def upgrade_the_last_but_for_its_engines(cluster: Cluster) -> None:
 
 def cpu_limit(host: Machine, name: str) -> int:
     """What the kernel allows a server, in microseconds of each 100 ms."""
-    cgroup = f"*/lxc.payload.palisade-*-{document(host, f'vps show {name}')['id']}"
+    cgroup = f"*/lxc.payload.palisade-*-{document(host, f'server show {name}')['id']}"
     return int(host.sh(f"find /sys/fs/cgroup -path '{cgroup}/cpu.max' -o -path '{cgroup}/cpu.cfs_quota_us' | xargs cat").split()[0])
 
 
 def first_process(host: Machine, name: str) -> int:
-    cgroup = f"lxc.payload.palisade-.*-{document(host, f'vps show {name}')['id']}"
+    cgroup = f"lxc.payload.palisade-.*-{document(host, f'server show {name}')['id']}"
     return min(map(int, host.sh(f"{{ grep -ls '{cgroup}' /proc/[0-9]*/cgroup || true; }} | cut -d/ -f3").split()))
 
 
@@ -446,7 +446,7 @@ def restart_the_engines(cluster: Cluster) -> None:
     three, name = cluster.hosts[2], "proc2-proc3"
     before = first_process(three, name)
     three.sh(RESTART)
-    wait("the limit is accepted", lambda: three.says(f"palisade vps set {name} --cpus 1.5") == f"changed {name}\n")
+    wait("the limit is accepted", lambda: three.says(f"palisade server set {name} --cpus 1.5") == f"changed {name}\n")
     assert cpu_limit(three, name) == 150_000
     assert first_process(three, name) == before, "the server has been started again"
     cluster.judge_copies("restart of the engine service", has_restarted=True)
@@ -456,9 +456,9 @@ def restart_the_engines(cluster: Cluster) -> None:
 
 def change_the_guest(cluster: Cluster) -> None:
     one = cluster.hosts[0]
-    assert one.sh("palisade vps set pbx --cpus 1.5") == "changed pbx\n"
+    assert one.sh("palisade server set pbx --cpus 1.5") == "changed pbx\n"
     assert cpu_limit(one, "pbx") == 150_000
-    said = one.sh("palisade vps address add pbx --network OTHER")
+    said = one.sh("palisade server address add pbx --network OTHER")
     has(said, f"pbx has {SECOND_ADDRESS} on ")
     cluster.registers(cluster.other_phone, SECOND_ADDRESS)
     cluster.copies_by_schedule("with a limit and a second card")
@@ -473,7 +473,7 @@ def start_the_copies(cluster: Cluster) -> None:
     """The site's newest point rests on those of the older version, which also wrote the first backup."""
     one = cluster.hosts[0]
     with cluster.without_copies():
-        backups = rows(one, "backup list --dataset cloud --vps pbx")
+        backups = rows(one, "backup list --dataset cloud --servers pbx")
         for backup in (backups[-1], backups[0]):
             print("    " + one.sh(f"palisade backup check {backup['id']}").splitlines()[-1])
         print("    " + cluster.site.sh("palisade site drill main pbx").splitlines()[-1])
@@ -506,7 +506,7 @@ def await_the_defaults_of_a_new_cluster(cluster: Cluster) -> None:
 def await_the_defaults(cluster: Cluster) -> None:
     """A server that would fail over has a lease, which an upgrade could let run out."""
     one = cluster.hosts[0]
-    wait("the guest would fail over", lambda: (document(one, "vps show pbx")["survival"] or {}).get("fate") == "fails_over")
+    wait("the guest would fail over", lambda: (document(one, "server show pbx")["survival"] or {}).get("fate") == "fails_over")
     cluster.copies_by_schedule("with the defaults")
 
 
@@ -563,7 +563,7 @@ def play(cluster: Cluster, steps: list[Callable[[Cluster], None]]) -> None:
             step(cluster)
         except (Exception, SystemExit):
             for host in cluster.machines:
-                print(f"--- {host.name}\n{host.says('journalctl -n 30; palisade cluster status; palisade vps list; palisade tasks')}")
+                print(f"--- {host.name}\n{host.says('journalctl -n 30; palisade cluster status; palisade server list; palisade tasks')}")
             raise
         finally:
             for host in cluster.machines:

@@ -22,7 +22,7 @@ def rows(command: str) -> list[dict[str, Any]]:
 
 def first_process(server: str) -> str:
     """An expression of the shell for the id of a server's first process."""
-    (vps,) = (vps for vps in rows("vps list") if vps["name"] == server)
+    (vps,) = (vps for vps in rows("server list") if vps["name"] == server)
     return f"$(pgrep --oldest --parent $(cat {ENGINES}/servers/{vps['id']}/pid))"
 
 
@@ -73,18 +73,18 @@ def back_up(store: str) -> str:
 
 def back_up_and_restore(store: str) -> None:
     """Leaves a restored server of this name, with the rows 1 to 4."""
-    sh(f"echo Vb7-kq2-Lm9x | palisade vps create {store} --pool {store} --image /srv/guest --root-password-stdin --grace 600")
+    sh(f"echo Vb7-kq2-Lm9x | palisade server add {store} --pool {store} --image /srv/guest --root-password-stdin --grace 600")
     expect_rows(store, "NULL")
     sh(f"""
         palisade backup dataset add {store} --pool {store}-vault --keep-last 2
-        palisade backup job add {store} --dataset {store} --vps {store}
+        palisade backup job add {store} --dataset {store} --servers {store}
         palisade backup job pause {store}
     """)
     for row, sync in enumerate(["full", "incremental", "incremental"], 1):
         sql(store, f"INSERT INTO ledger VALUES ({row}, 'before a backup')")
         expect(f"backup {row} on {store}", back_up(store), sync)
     sql(store, "INSERT INTO ledger VALUES (9, 'after the last backup')")
-    sh(f"palisade vps delete {store}; palisade backup restore {store}")
+    sh(f"palisade server remove {store}; palisade backup restore {store}")
     expect_rows(store, "1,2,3")
     sql(store, "INSERT INTO ledger VALUES (4, 'after the restore')")
 
@@ -105,10 +105,10 @@ def priorities() -> None:
 def reboot() -> None:
     """After `guest`. A small server in each loop pool shows that its data is back, too."""
     for store in POOLS:
-        sh(f"palisade vps create small-{store} --pool {store} --memory 64M")
+        sh(f"palisade server add small-{store} --pool {store} --memory 64M")
         sh(inside(f"small-{store}", "echo before the reboot >/root/mark"))
     MACHINE.reboot()
-    wait_for(f"[ $(palisade vps list --format jsonl | grep -c '\"state\":\"running\"') = {2 * len(POOLS)} ]")
+    wait_for(f"[ $(palisade server list --format jsonl | grep -c '\"state\":\"running\"') = {2 * len(POOLS)} ]")
     for store in POOLS:
         expect(f"the file of small-{store}", sh(inside(f"small-{store}", "cat /root/mark")), "before the reboot")
         expect_rows(store, "1,2,3,4")

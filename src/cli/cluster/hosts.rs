@@ -14,13 +14,6 @@ pub enum Command {
     Show(figures::OfHost),
     /// Start this host's virtual servers without a majority, also while Palisade itself does not run
     RunAlone(alone::Arguments),
-    #[command(flatten)]
-    Upkeep(Upkeep),
-}
-
-/// The commands that `palisade cluster` takes too.
-#[derive(Subcommand)]
-pub enum Upkeep {
     /// Show a host's CPUs, its memory and its five busiest processes
     Load(figures::OfHost),
     /// Exclude a host from protection: it records attacks and drops nothing
@@ -43,18 +36,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => host_usage::list(arguments),
         Command::Show(arguments) => host_usage::show(arguments),
         Command::RunAlone(arguments) => alone::run(arguments),
-        Command::Upkeep(command) => upkeep(command),
-    }
-}
-
-pub(super) fn upkeep(command: &Upkeep) -> Result<(), Failure> {
-    match command {
-        Upkeep::Load(arguments) => figures::load(arguments),
-        Upkeep::Exclude(arguments) => membership::exclude(arguments),
-        Upkeep::Include(arguments) => membership::include(arguments),
-        Upkeep::Drain(arguments) => drain::drain(arguments),
-        Upkeep::Undrain(arguments) => drain::undrain(arguments),
-        Upkeep::Balance(arguments) => balance::run(arguments),
-        Upkeep::Remove(arguments) => membership::remove(arguments),
+        Command::Load(arguments) => figures::load(arguments),
+        Command::Exclude(arguments) => membership::exclude(arguments),
+        Command::Include(arguments) => membership::include(arguments),
+        Command::Drain(arguments) => drain::drain(arguments),
+        Command::Undrain(arguments) => drain::undrain(arguments),
+        Command::Balance(arguments) => balance::run(arguments),
+        Command::Remove(arguments) => membership::remove(arguments),
     }
 }

@@ -36,12 +36,10 @@ const MAX_MINUTES: u64 = 15;
 #[derive(Subcommand)]
 pub enum Token {
     /// Print a new token for one host. Keep it secret: any machine that has it can join
-    #[command(alias = "issue")]
     Add(Issue),
     /// List the unused tokens
     List(List),
     /// Revoke a token
-    #[command(alias = "revoke")]
     Remove(Revoke),
 }
 
@@ -277,7 +275,7 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
-    // A caller who may only remove hosts, and a host of an older version, give no list.
+    // A caller who may only remove hosts gets no list.
     let ties = ask::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|own| own.ties);
     let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
     if !arguments.confirm && io::stdin().is_terminal() {
@@ -448,11 +446,6 @@ async fn certified(
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,
-            // An older leader finds no name in the request of a witness.
-            Certified::Refused { reason } if details.is_witness && reason.starts_with("name: use 1 to") => {
-                let advice = "the leader's version knows no witness; upgrade all hosts first";
-                return Err(Failure::Refused(advice.to_owned()));
-            }
             Certified::Refused { reason } => return Err(Failure::Refused(reason)),
             Certified::Issued { certificate_pem, ca_pem, details } => {
                 let answer = JoinAnswer::decode(&details);

@@ -29,7 +29,6 @@ pub enum Command {
     },
     /// Replace an IP address of a virtual server. Phones that use the old address lose their
     /// connection
-    #[command(alias = "change")]
     Set {
         #[command(flatten)]
         vps: NameArguments,

@@ -35,7 +35,7 @@ pub struct Adopt {
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
     /// Adopt only these servers, each by its name or the first digits of its id
-    #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',', value_parser = named)]
+    #[arg(long = "servers", value_name = "A,B", value_delimiter = ',', value_parser = named)]
     vps: Vec<String>,
     /// With one server in --servers, its new name [default: its former name]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]

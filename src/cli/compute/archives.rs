@@ -142,7 +142,7 @@ pub struct Import {
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
     /// The customer that owns the server [default: that of the exported server, if this cluster knows it]
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// Do not start the server after importing it
     #[arg(long)]

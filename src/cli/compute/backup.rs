@@ -32,7 +32,7 @@ pub enum Command {
         #[arg(long, value_name = "NAME")]
         dataset: Option<String>,
         /// List only the backups of these virtual servers
-        #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',')]
+        #[arg(long = "servers", value_name = "A,B", value_delimiter = ',')]
         vps: Vec<String>,
         #[command(flatten)]
         list: List,
@@ -62,7 +62,7 @@ pub enum Command {
         #[arg(long, conflicts_with = "replace")]
         keep_settings: bool,
         /// The customer that owns the server [default: that of the backup]
-        #[arg(long = "customer", alias = "partition", value_name = "NAME", conflicts_with = "replace")]
+        #[arg(long = "customer", value_name = "NAME", conflicts_with = "replace")]
         partition: Option<String>,
         /// Instead of creating a server, stop the backup's own server and replace its data. Its
         /// present data is kept as a snapshot

@@ -122,7 +122,7 @@ struct Fraud {
 #[derive(Args)]
 struct Keep {
     /// Apply to this customer, whose retention may be shorter than the cluster's
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     /// Days to keep SIP messages; 0 keeps none
     #[arg(long, value_name = "DAYS")]

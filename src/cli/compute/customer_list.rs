@@ -59,7 +59,7 @@ pub struct Arguments {
     #[arg(long)]
     reverse: bool,
     /// List the removed customers that can be undeleted
-    #[arg(long, alias = "removed", conflicts_with_all = ["search", "state", "only", "sort", "reverse"])]
+    #[arg(long, conflicts_with_all = ["search", "state", "only", "sort", "reverse"])]
     deleted: bool,
     #[command(flatten)]
     list: List,
@@ -74,11 +74,7 @@ pub fn run(
     let filter =
         more_parameters(&[("q", search.as_deref()), ("state", state.as_deref()), ("only", only.as_deref())]);
     let query = filter + &sort_order(sort.as_deref(), *reverse);
-    let customers = match get_items(&list.host, &format!("/partitions?health=true{query}")) {
-        // An older host refuses the parameter.
-        Err(Failure::Usage(_)) if query.is_empty() => get_items(&list.host, "/partitions"),
-        answer => answer,
-    };
-    TABLE.print(&customers?, list.format);
+    let customers = get_items(&list.host, &format!("/partitions?health=true{query}"))?;
+    TABLE.print(&customers, list.format);
     Ok(())
 }

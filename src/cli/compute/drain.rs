@@ -92,7 +92,7 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     let names = Vec::from_iter(stuck.iter().map(|vps| plain(&vps.name))).join(", ");
     Err(anyhow!(
         "the {verb} of {name} has not moved {names}; a server moves once there is room for it, and \
-         `palisade cluster {verb} {name}` repeats a failed move"
+         `palisade host {verb} {name}` repeats a failed move"
     )
     .into())
 }

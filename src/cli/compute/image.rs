@@ -72,10 +72,10 @@ pub enum Command {
 #[derive(Args)]
 pub struct Audience {
     /// Let these customers make servers from the image
-    #[arg(long = "customers", alias = "partitions", value_name = "A,B", value_delimiter = ',')]
+    #[arg(long = "customers", value_name = "A,B", value_delimiter = ',')]
     partitions: Vec<String>,
     /// Let every customer make servers from the image
-    #[arg(long = "all-customers", alias = "all-partitions", conflicts_with = "partitions")]
+    #[arg(long = "all-customers", conflicts_with = "partitions")]
     all_partitions: bool,
 }
 

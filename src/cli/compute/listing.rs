@@ -18,7 +18,7 @@ const SORT_KEYS: [&str; 12] = [
 #[derive(Args)]
 pub struct Arguments {
     /// Only the servers of this customer
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     /// Only the servers on this host
     #[arg(long = "host", value_name = "HOST", value_parser = named)]

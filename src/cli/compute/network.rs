@@ -137,7 +137,7 @@ pub struct Add {
     #[arg(long, value_name = "ADDRESS")]
     gateway: Option<String>,
     /// The customer that owns the network [default: system]
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// Use the unused addresses as decoys: a source that calls one counts as a scanner. Only
     /// for a range that contains no other machines

@@ -40,7 +40,7 @@ pub struct Arguments {
     #[arg(long, value_name = "SERVER", value_parser = named)]
     of: Option<String>,
     /// Only the outages of this customer
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     #[command(flatten)]
     period: Period,

@@ -59,7 +59,7 @@ const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
 #[group(skip)]
 pub struct Within {
     /// Only for the systems of this customer
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
 }
 

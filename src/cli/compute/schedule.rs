@@ -80,7 +80,7 @@ const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
             tasks::server_name(task),
             sync.to_owned(),
             underscores_to_spaces(&task.state),
-            super::shown::format_addresses(task.address.as_ref(), task.addresses.iter()),
+            super::shown::format_addresses(task.addresses.iter()),
             format_bytes(task.memory_bytes),
             text_or_empty(task.template.as_ref()),
             format_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
@@ -102,10 +102,10 @@ pub struct Options {
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// The job's servers [default: all, including future ones]
-    #[arg(long = "servers", alias = "vps", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
+    #[arg(long = "servers", value_name = "NAME", num_args = 1.., value_delimiter = ',', conflicts_with = "partition")]
     vps: Option<Vec<String>>,
     /// Include all servers of this customer
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// Limit the transfer rate, in Mbps; 0 means no limit
     #[arg(long, value_name = "MBPS")]

@@ -115,7 +115,7 @@ pub struct Invite {
     #[command(flatten)]
     terms: Terms,
     /// The customer that owns the replicas [default: system]
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// The host that receives the replicas [default: the present one, or else the host that
     /// receives this command]

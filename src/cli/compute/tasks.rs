@@ -57,7 +57,7 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// List only the tasks of these virtual servers
-    #[arg(long = "servers", alias = "vps", value_name = "A,B", value_delimiter = ',')]
+    #[arg(long = "servers", value_name = "A,B", value_delimiter = ',')]
     vps: Vec<String>,
     /// List at most N tasks, or N for each of --servers: running ones first, then the newest
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u8).range(1..=200))]

@@ -52,7 +52,7 @@ const TABLE: Table<UsageRow, 12> = Table {
 #[derive(Args)]
 pub struct Arguments {
     /// Only this customer, which may have been removed
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", value_parser = named)]
+    #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
     /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]

@@ -133,7 +133,6 @@ pub enum Command {
     #[command(flatten)]
     Snapshots(snapshots::Command),
     /// Replicate servers to other hosts or sites now, with each of their replication jobs
-    #[command(alias = "replicate")]
     Copy(Servers),
     /// Back virtual servers up now, with each of their backup jobs
     Backup(Servers),
@@ -283,7 +282,7 @@ pub struct Create {
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
     /// The customer that owns the server [default: system]
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// lxc for a container, qemu for a VM [default: lxc]
     #[arg(long, value_parser = ["lxc", "qemu"])]
@@ -375,7 +374,7 @@ struct Changes {
     #[arg(long, value_name = "PREFIXES")]
     trunk_prefix: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
-    #[arg(long = "customer", alias = "partition", value_name = "NAME")]
+    #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
     /// The server's memory, such as 2G
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]

@@ -70,7 +70,7 @@ pub struct Add {
     role: String,
     /// Customers for which the role applies. Hosts, blocks, lists and settings are in system
     /// [default: all, if the role allows that]
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    #[arg(long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     partitions: Vec<String>,
     #[command(flatten)]
     contact: Contact,
@@ -97,10 +97,10 @@ pub struct Edit {
     #[arg(long)]
     role: Option<String>,
     /// Customers that replace the present ones
-    #[arg(long = "customer", alias = "partition", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    #[arg(long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     partitions: Vec<String>,
     /// Let the role apply for all customers
-    #[arg(long = "all-customers", alias = "all-partitions", conflicts_with = "partitions")]
+    #[arg(long = "all-customers", conflicts_with = "partitions")]
     all_partitions: bool,
     /// New e-mail address
     #[arg(long = "email", value_name = "EMAIL")]

@@ -19,7 +19,7 @@ pub(super) struct Search {
     #[arg(long, value_name = "EMAIL")]
     user: Option<String>,
     /// Only the records of this customer, who may have been removed
-    #[arg(long, alias = "partition", value_name = "NAME", value_parser = cli::client::named)]
+    #[arg(long, value_name = "NAME", value_parser = cli::client::named)]
     customer: Option<String>,
     /// Start of the period: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade
     /// prints it, or a log index

@@ -1,4 +1,4 @@
-//! Unpacks any bytes as `vps cp` does, twice into one destination. The tests call it too.
+//! Unpacks any bytes as `server cp` does, twice into one destination. The tests call it too.
 
 #[path = "../../../src/cli/compute/copy/staging.rs"]
 mod staging;

@@ -15,17 +15,17 @@ use crate::wire_cluster::binary;
 #[test]
 fn a_sensor_only_host_reports_and_changes_nothing() {
     let mut cluster = Cluster::start(1);
-    let token = cluster.says(0, &["cluster", "token", "issue", "--role", "sensor-only"]);
+    let token = cluster.says(0, &["cluster", "token", "add", "--role", "sensor-only"]);
     assert!(cluster.join(token.trim(), 0, "sensor").status.success());
     cluster.configure(1, |text| text.replace("[console]\n", "[console]\nplain = true\n"));
     cluster.restart(1);
     wait_until("its own reports are taken", || cluster.dump(0).matches("HostKeyAnnounced").count() == 2);
     wait_until("it knows the leader", || cluster.leader(1).is_some());
     for words in [
-        "cluster token issue",
+        "cluster token add",
         "settings mode watch",
-        "cluster remove 1",
-        "cluster exclude 1",
+        "host remove 1",
+        "host exclude 1",
         "cluster authority rotate",
         "allow 203.0.113.0/24",
         "block 203.0.113.9",

@@ -83,7 +83,7 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
     let server = SmtpServer::start();
     let mut cluster = server.with_cluster(1);
     for partition in ["bank", "shop"] {
-        cluster.run(0, &format!("partition add {partition} --admin it@{partition}.example"));
+        cluster.run(0, &format!("customer add {partition} --admin it@{partition}.example"));
         let (path, body) = (
             format!("/users/it@{partition}.example/notifications"),
             &json!({ "each_attack": true, "daily_summary": true }),

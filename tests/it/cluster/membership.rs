@@ -114,7 +114,7 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     let listed = String::from_utf8(listed.stdout).unwrap();
     let id = listed.lines().nth(1).unwrap().split_whitespace().next().unwrap();
     assert!(!listed.contains(token.rsplit('.').next().unwrap()), "the secret is not listed: {listed}");
-    assert!(cluster.palisade(0, &["cluster", "token", "revoke", id]).status.success());
+    assert!(cluster.palisade(0, &["cluster", "token", "remove", id]).status.success());
     let refused = cluster.join(&token, 0, "host2");
     assert_eq!(refused.status.code(), Some(3), "{refused:?}");
     let damaged = cluster.join(&token[..token.len() - 1], 0, "host2");
@@ -181,13 +181,13 @@ impl Cluster {
 }
 
 pub(crate) fn issue_token(cluster: &Cluster, host: usize) -> String {
-    let issued = cluster.palisade(host, &["cluster", "token", "issue"]);
+    let issued = cluster.palisade(host, &["cluster", "token", "add"]);
     assert!(issued.status.success(), "{issued:?}");
     String::from_utf8(issued.stdout).unwrap().trim().to_owned()
 }
 
 pub(super) fn remove(cluster: &Cluster, host: usize, gone: usize) -> Output {
-    cluster.palisade(host, &["cluster", "remove", &(gone + 1).to_string()])
+    cluster.palisade(host, &["host", "remove", &(gone + 1).to_string()])
 }
 
 fn reports_its_removal(cluster: &Cluster, host: usize) -> bool {

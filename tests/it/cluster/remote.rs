@@ -18,27 +18,27 @@ fn commands_work_over_tls_with_a_token() {
         ("explain 203.0.113.1", 0, ADA),
         ("explain 203.0.113.1 --at 2", 0, "not blocked"),
         ("settings webhook off", 0, "webhook"),
-        ("partition add acme", 0, "added"),
+        ("customer add acme", 0, "added"),
         ("role add helpdesk --privilege user.read sip.read", 0, "added"),
         ("role show helpdesk", 0, "sip.read, user.read"),
-        ("user add bob@example.com --role helpdesk --partition acme", 0, laptop.server.as_str()),
+        ("user add bob@example.com --role helpdesk --customer acme", 0, laptop.server.as_str()),
         ("access explain --user bob@example.com --action sip.read", 0, "denied:"),
-        ("user edit bob@example.com --partition acme system --last-name Brown", 0, "acme,system"),
+        ("user edit bob@example.com --customer acme system --last-name Brown", 0, "acme,system"),
         ("access explain --user bob@example.com --action sip.read", 0, "allowed:"),
         ("user link bob@example.com", 3, "an API token cannot"),
         ("user list", 0, "Brown"),
-        ("partition remove acme", 3, "refused"),
+        ("customer remove acme", 3, "refused"),
         ("user remove bob@example.com", 0, "removed"),
         ("role remove helpdesk", 0, "removed"),
-        ("partition remove acme", 0, "removed"),
+        ("customer remove acme", 0, "removed"),
         ("token create another", 3, "refused"),
         ("token list", 0, "laptop"),
     ] {
         laptop.check(line, code, said);
     }
-    let join_token = laptop.check("cluster token issue", 0, "");
+    let join_token = laptop.check("cluster token add", 0, "");
     assert!(cluster.join(join_token.trim(), 0, "host2").status.success());
-    laptop.check("token revoke --all", 0, ADA);
+    laptop.check("token remove --all", 0, ADA);
     laptop.check("blocks", 1, "401");
 }
 

@@ -72,7 +72,7 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     cluster.run(leader, &format!("user remove {ADA}"));
     cluster.restart(down);
     for (host, role) in [(3, "sensor-only"), (4, "voter-capable")] {
-        let token = cluster.run(leader, &format!("cluster token issue --role {role}"));
+        let token = cluster.run(leader, &format!("cluster token add --role {role}"));
         assert!(cluster.join(&token, leader, role).status.success());
         cluster.restart(host);
     }

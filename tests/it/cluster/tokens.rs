@@ -42,7 +42,7 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
             assert_eq!(ids.collect::<BTreeSet<_>>(), created, "the clients know of every token");
         }
         cluster.wait_for_leader(0);
-        cluster.run(0, &format!("token revoke --all --user {ADA}"));
+        cluster.run(0, &format!("token remove --all --user {ADA}"));
     }
 }
 
@@ -56,7 +56,7 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     let script = Caller::with_token(stale, &token);
     script.ask(&cluster, "POST /blocks", &block_body(1)).unwrap();
     assert!(cluster.term(stale).success());
-    cluster.run(leader, &format!("token revoke {}", &token[5..13]));
+    cluster.run(leader, &format!("token remove {}", &token[5..13]));
     for host in [leader, other] {
         cluster.kill9(host);
     }

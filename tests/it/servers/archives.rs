@@ -42,7 +42,7 @@ impl Lab {
 fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool() {
     let test = "an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of_pool";
     let Some(mut lab) = Lab::start(test) else { return };
-    lab.run(&format!("vps create pbx1 --grace 1 --address {ADDRESS}"));
+    lab.run(&format!("server add pbx1 --grace 1 --address {ADDRESS}"));
     lab.shell_at(Host1, "pbx1", MAKE_FILES);
     rustix::fs::setxattr(
         lab.file("pbx1", "data/plain"),
@@ -54,22 +54,22 @@ fn an_export_is_unpacked_by_tar_and_imported_through_a_pipe_into_another_kind_of
     let (files, mac) = (lab.shell_at(Host1, "pbx1", LIST_FILES), lab.vps("pbx1")["mac"].clone());
     let folder = Scratch::new("export");
     let archive = folder.path().join("pbx1.tar.zst");
-    lab.run_at(Host2, &format!("vps export pbx1 --out {}", archive.display()));
+    lab.run_at(Host2, &format!("server export pbx1 --out {}", archive.display()));
     check_with_tar(&archive);
     a_damaged_archive_makes_no_server(&lab, &archive);
 
-    lab.run("vps stop pbx1");
+    lab.run("server stop pbx1");
     lab.add_other_cluster(!Path::new("/sys/module/zfs").exists());
     lab.run_at(ELSEWHERE, "storage init --loop 1G --kind zfs");
-    let mut export = lab.command(Host1, "vps export pbx1 --out -").stdout(Stdio::piped()).spawn().unwrap();
-    output_of(lab.command(ELSEWHERE, "vps import -").stdin(export.stdout.take().unwrap()));
+    let mut export = lab.command(Host1, "server export pbx1 --out -").stdout(Stdio::piped()).spawn().unwrap();
+    output_of(lab.command(ELSEWHERE, "server import -").stdin(export.stdout.take().unwrap()));
     assert!(export.wait().unwrap().success());
     lab.ping(ADDRESS);
-    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["mac"], mac);
+    assert_eq!(lab.rows_at(ELSEWHERE, "server list")[0]["mac"], mac);
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", LIST_FILES), files);
 
-    lab.run_at(ELSEWHERE, &format!("vps export pbx1 --out {}.2", archive.display()));
-    lab.run(&format!("vps import {}.2 --as back --isolated", archive.display()));
+    lab.run_at(ELSEWHERE, &format!("server export pbx1 --out {}.2", archive.display()));
+    lab.run(&format!("server import {}.2 --as back --isolated", archive.display()));
     assert_eq!(lab.shell_at(Host1, "back", LIST_FILES), files);
     lab.wait_until_nothing_is_left_over();
 }
@@ -83,8 +83,8 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
     let folder = Scratch::new("root");
     let shell = |line: &str| output_of(Command::new("sh").args(["-ec", line]).current_dir(folder.path()));
     let path = folder.path().display();
-    lab.run("vps create old --no-start");
-    lab.run(&format!("vps export old --out {path}/old.tar.zst"));
+    lab.run("server add old --no-start");
+    lab.run(&format!("server export old --out {path}/old.tar.zst"));
     shell(
         r"tar -xf old.tar.zst; cd rootfs; mkdir -p etc/palisade; echo 'UUID=1 /boot/efi vfat ro' >etc/fstab; touch gone
           mkdir -p etc/network; echo 'iface ens18 inet dhcp' >etc/network/interfaces; chown 70000 gone
@@ -93,15 +93,19 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
           head -c 120M /dev/zero >large; tar --zstd -cf ../large.tar.zst .",
     );
     let too_large = "more than its disk of 100 MiB";
-    lab.refused(&format!("vps import {path}/large.tar.zst --as large --disk 100M --isolated"), 2, too_large);
+    lab.refused(
+        &format!("server import {path}/large.tar.zst --as large --disk 100M --isolated"),
+        2,
+        too_large,
+    );
     let said =
-        lab.run(&format!("vps import {path}/first.tgz --as moved --memory 64M --disk 100M --isolated"));
+        lab.run(&format!("server import {path}/first.tgz --as moved --memory 64M --disk 100M --isolated"));
     assert!(said.contains("keeps its name ens18") && said.contains("/gone: its owner 70000:"), "{said}");
-    lab.refused(&format!("vps import {path}/large.tar.zst --as moved --update"), 2, too_large);
+    lab.refused(&format!("server import {path}/large.tar.zst --as moved --update"), 2, too_large);
     assert!(said.contains("set aside the mount of /boot/efi") && said.contains("stays stopped"), "{said}");
-    lab.refused(&format!("vps import {path}/cut.tar --as moved --update"), 2, "cut short");
+    lab.refused(&format!("server import {path}/cut.tar --as moved --update"), 2, "cut short");
     assert!(lab.file("moved", "gone").exists() && !lab.file("moved", "new").exists());
-    lab.run(&format!("vps import {path}/last.tar --as moved --update --no-start"));
+    lab.run(&format!("server import {path}/last.tar --as moved --update --no-start"));
     assert!(!lab.file("moved", "gone").exists() && lab.file("moved", "new").exists());
 
     lab.run("image add gold --from-server moved");
@@ -113,7 +117,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         let server = lab.vps(&format!("{customer}-pbx"));
         assert_eq!((server["trunks"].as_str(), server["cpus"].as_f64()), (Some("off"), Some(0.5)));
     }
-    let twin = format!("vps create twin --image {path}/old.tar.zst --memory 64M --root-password-stdin");
+    let twin = format!("server add twin --image {path}/old.tar.zst --memory 64M --root-password-stdin");
     let (code, said) = lab.attempt_with(Host1, &twin, "a long password of root\n");
     assert!(code == 0 && said.contains("set twin --trunks on"), "{said}");
     wait_until("the first-boot script has run", || lab.file("bank-pbx", "ran").exists());
@@ -131,23 +135,23 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     );
     let path = folder.path().display();
     shell(r"printf '\357\273\277#cloud-config\r\nlocale: C\r\n' >user-data; echo 'locale: C' >bare");
-    let create = format!("vps create vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2");
+    let create = format!("server add vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2");
     lab.refused(&format!("{create} --user-data {path}/bare"), 2, "#cloud-config");
     lab.run(&format!("{create} --firmware uefi --disk 64M --user-data {path}/user-data"));
-    assert!(lab.run("vps console vm").contains("This is the serial console"));
-    assert!(lab.run("vps logs vm").contains("the server starts at"));
+    assert!(lab.run("server console vm").contains("This is the serial console"));
+    assert!(lab.run("server logs vm").contains("the server starts at"));
     assert!(lab.run("log dump").contains("access=console"));
-    lab.refused("vps set vm --disk 32M", 2, "would shrink the disk");
-    lab.run(&format!("vps export vm --out {path}/vm.tar.zst"));
+    lab.refused("server set vm --disk 32M", 2, "would shrink the disk");
+    lab.run(&format!("server export vm --out {path}/vm.tar.zst"));
     shell(r"tar -xf vm.tar.zst; cmp old.raw disk.raw; test -s uefi-variables");
     shell(r##"grep -F '"#cloud-config\nlocale: C\n"' cloud-init.json"##);
-    lab.run(&format!("vps import {path}/vm.tar.zst --as twin"));
+    lab.run(&format!("server import {path}/vm.tar.zst --as twin"));
     assert_eq!(lab.vps("twin")["firmware"], "uefi");
     let id = lab.vps("twin")["id"].as_str().unwrap().to_owned();
     let disk = lab.directory(Host1).join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
     shell(&format!("qemu-img compare -U old.raw {}", disk.display()));
     for name in ["vm", "twin"] {
-        lab.run(&format!("vps stop {name}"));
+        lab.run(&format!("server stop {name}"));
     }
 }
 
@@ -179,7 +183,8 @@ fn a_damaged_archive_makes_no_server(lab: &Lab, archive: &Path) {
         [whole[..half].to_vec(), whole[..last].to_vec(), changed_at(half), changed_at(last), b"text".to_vec()]
     {
         fs::write(&bad, bytes).unwrap();
-        let (code, said) = lab.attempt(Host1, &format!("vps import {} --as bad --isolated", bad.display()));
+        let (code, said) =
+            lab.attempt(Host1, &format!("server import {} --as bad --isolated", bad.display()));
         println!("{said}");
         assert!(code != 0 && ["damaged", "cut", "export"].iter().any(|word| said.contains(word)), "{said}");
         wait_until("no server is left of it", || lab.names_at(Host1) == ["pbx1"]);
@@ -191,16 +196,16 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     let Some(mut lab) = Lab::start("a_new_cluster_adopts_pools_with_and_without_manifests") else { return };
     lab.without_default_copies("Each server must be in only one of the two pools that are adopted.");
     lab.run(&format!(
-        "vps create pbx1 --host host1 --template registrar --grace 1 --memory 96M --address {ADDRESS}"
+        "server add pbx1 --host host1 --template registrar --grace 1 --memory 96M --address {ADDRESS}"
     ));
-    lab.run("vps create old --host host2 --grace 1");
+    lab.run("server add old --host host2 --grace 1");
     lab.run("backup dataset add vault --host host1");
-    lab.run("backup job add nightly --dataset vault --vps pbx1");
+    lab.run("backup job add nightly --dataset vault --servers pbx1");
     lab.run("backup job pause nightly");
     for (name, text, line) in [
-        ("pbx1", "snapshot", "vps snapshot pbx1 before"),
+        ("pbx1", "snapshot", "server snapshot pbx1 before"),
         ("pbx1", "backup", "backup job run nightly"),
-        ("old", "snapshot", "vps snapshot old before"),
+        ("old", "snapshot", "server snapshot old before"),
     ] {
         lab.shell_at(Host1, name, &format!("echo {text} > /mark"));
         lab.run(line);
@@ -224,9 +229,9 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     for _ in 0..2 {
         println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {described}")));
     }
-    lab.run_at(ELSEWHERE, "vps start pbx1");
+    lab.run_at(ELSEWHERE, "server start pbx1");
     lab.register_at(ADDRESS);
-    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["memory_bytes"], 96 << 20);
+    assert_eq!(lab.rows_at(ELSEWHERE, "server list")[0]["memory_bytes"], 96 << 20);
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "newest\n");
     let backup = lab.rows_at(ELSEWHERE, "backup list").remove(0);
     lab.run_at(
@@ -234,11 +239,11 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
         &format!("backup restore {} --as restored --isolated", backup["id"].as_str().unwrap()),
     );
     assert_eq!(lab.shell_at(ELSEWHERE, "restored", "cat /mark"), "backup\n");
-    lab.run_at(ELSEWHERE, "vps rollback pbx1 before");
+    lab.run_at(ELSEWHERE, "server rollback pbx1 before");
     assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark"), "snapshot\n");
 
     println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {bare} --memory 64M --isolated")));
-    lab.run_at(ELSEWHERE, "vps start old");
+    lab.run_at(ELSEWHERE, "server start old");
     assert_eq!(lab.shell_at(ELSEWHERE, "old", "cat /mark"), "newest\n");
     assert!(lab.rows_at(ELSEWHERE, "backup list").iter().any(|backup| backup["vps"]["name"] == "old"));
 }

@@ -23,7 +23,7 @@ fn kinds(lab: &Lab) -> Vec<String> {
     let kind = |point: &Value| {
         format!("{} {}", point["host"]["name"].as_str().unwrap(), point["kind"].as_str().unwrap())
     };
-    let mut kinds: Vec<String> = lab.rows("vps points pbx1").iter().map(kind).collect();
+    let mut kinds: Vec<String> = lab.rows("server points pbx1").iter().map(kind).collect();
     kinds.sort();
     kinds
 }
@@ -32,13 +32,13 @@ fn kinds(lab: &Lab) -> Vec<String> {
 fn a_server_is_replicated_taken_over_and_brought_back() {
     let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else { return };
     lab.without_default_copies("The test counts the recovery points of a job of its own.");
-    lab.run("vps create pbx1 --template registrar --address 10.77.0.19 --cpus 1.5");
+    lab.run("server add pbx1 --template registrar --address 10.77.0.19 --cpus 1.5");
     assert!(
-        lab.run(&format!("vps address change pbx1 10.77.0.19 {ADDRESS}"))
+        lab.run(&format!("server address set pbx1 10.77.0.19 {ADDRESS}"))
             .contains("no longer has 10.77.0.19")
     );
     lab.run("network add SIX fd78::/64");
-    assert_eq!(lab.run("vps address add pbx1 --network SIX"), "pbx1 has fd78::2 on eth1\n");
+    assert_eq!(lab.run("server address add pbx1 --network SIX"), "pbx1 has fd78::2 on eth1\n");
     let reaches_second_card = |place| {
         let mut ping = lab.cluster.network.run_in(place, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", "fd78::2"]);
@@ -50,9 +50,9 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         2,
         "needs a cycle of two hours or more",
     );
-    lab.refused("vps takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
+    lab.refused("server takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
     // Paused, so that no slot falls into the test.
-    let added = lab.run("replication add offsite --to host2 --every 4h --at 23:15 --vps pbx1");
+    let added = lab.run("replication add offsite --to host2 --every 4h --at 23:15 --servers pbx1");
     assert!(added.contains("the link from host1 to host2 carries"), "{added}");
     assert_eq!(lab.rows("replication pause offsite")[0]["job"]["enabled"], false);
     for (text, sync) in [("one", "FULL"), ("two", "INCR"), ("three", "INCR")] {
@@ -63,13 +63,13 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     let shown = lab.run("replication show offsite");
     assert!(!shown.contains("too little") && shown.contains(&format!("{ADDRESS},fd78::2")), "{shown}");
     assert_eq!(kinds(&lab), ["host1 base", "host1 base", "host2 replica", "host2 replica"]);
-    assert!(lab.run("vps drill pbx1 --on host2").contains("in isolation and answered SIP"));
+    assert!(lab.run("server drill pbx1 --on host2").contains("in isolation and answered SIP"));
     guess_at(&lab, "10.77.0.66", ADDRESS);
 
     set_mark(&lab, "not replicated");
     let mac = lab.vps("pbx1")["mac"].clone();
-    let newest = lab.rows("vps points pbx1").into_iter().find(|point| point["kind"] == "replica").unwrap();
-    let takeover = format!("vps takeover pbx1 --to host2 --point {}", newest["id"].as_str().unwrap());
+    let newest = lab.rows("server points pbx1").into_iter().find(|point| point["kind"] == "replica").unwrap();
+    let takeover = format!("server takeover pbx1 --to host2 --point {}", newest["id"].as_str().unwrap());
     assert_eq!(lab.rows(&takeover)[0]["servers"][0]["host"]["name"], "host2");
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("three".to_owned(), &mac));
@@ -81,7 +81,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));
 
     set_mark(&lab, "written at host2");
-    assert!(lab.run("vps failback pbx1").contains("incremental"));
+    assert!(lab.run("server failback pbx1").contains("incremental"));
     lab.register_at(ADDRESS);
     assert_eq!(mark(&lab, "pbx1"), "written at host2");
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
@@ -92,7 +92,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 }
 
 fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
-    lab.run("vps delete pbx1 --purge");
+    lab.run("server remove pbx1 --purge");
     lab.settle();
     assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [1, 0]);
     let alert = lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "left-behind").unwrap();
@@ -113,7 +113,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     wait_until("the second host has reported its memory", || memory().is_some());
     let mebibytes = (memory().unwrap() >> 20) / 4;
     lab.run(&format!(
-        "vps create pbx1 --host host1 --template registrar --grace 1 --memory {mebibytes}M --address {ADDRESS}"
+        "server add pbx1 --host host1 --template registrar --grace 1 --memory {mebibytes}M --address {ADDRESS}"
     ));
     lab.run("capacity set --memory-percent 10");
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
@@ -127,7 +127,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     wait_until("the others notice", || lab.cluster.items(Host3, "/vps")[0]["state"] == "unknown");
     let (code, failed) = lab.attempt(Host3, "replication run offsite");
     assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
-    lab.run_at(Host3, "vps takeover pbx1 --to host2 --no-wait");
+    lab.run_at(Host3, "server takeover pbx1 --to host2 --no-wait");
     wait_until("the second host runs it", || lab.containers(Host2) == 1);
     assert!(!answers_its_host(), "its lease has run out");
     assert_eq!(lab.containers(Host1), 1, "it runs on until its host learns of the takeover");
@@ -140,9 +140,9 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
 #[test]
 fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_running() {
     let Some(mut lab) = Lab::start("in_a_cluster_of_two_the_loss_of_the_target") else { return };
-    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    lab.run(&format!("server add pbx1 --template registrar --address {ADDRESS}"));
     lab.wait_until_it_is_safe("pbx1");
-    lab.run("cluster remove host3");
+    lab.run("host remove host3");
     let dump = || output_of(&mut lab.command(Host1, "log dump"));
     let is_given_up = |line: &str| line.contains("HostSurveyed host=1 ") && line.contains("lease_seconds=0");
     wait_until("the first host gives up its leases", || dump().lines().any(is_given_up));
@@ -161,12 +161,12 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     let Some(lab) = Lab::start("a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone") else {
         return;
     };
-    lab.run(&format!("vps create pbx1 --template registrar --address {ADDRESS}"));
+    lab.run(&format!("server add pbx1 --template registrar --address {ADDRESS}"));
     set_mark(&lab, "backed up");
     lab.run("backup dataset add vault --host host2 --keep-last 2 --check");
     a_backup_job_with_a_bad_value_is_refused_with_advice(&lab);
     lab.run("backup job add nightly --dataset vault --every 1m");
-    lab.run("vps clone pbx1 scratch --exclude-from-backup always");
+    lab.run("server clone pbx1 scratch --exclude-from-backup always");
     lab.run("backup dataset add empty");
     // The first slot is up to a minute away.
     let last_run = || lab.rows("backup job list")[0]["last_run"].clone();
@@ -186,7 +186,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     assert!(lab.rows("tasks").iter().any(|task| task["kind"] == "drill" && task["answers_sip"] == true));
 
     let mac = lab.vps("pbx1")["mac"].clone();
-    lab.run("vps delete pbx1");
+    lab.run("server remove pbx1");
     lab.run("backup restore pbx1");
     lab.register_at(ADDRESS);
     assert_eq!((mark(&lab, "pbx1"), &lab.vps("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
@@ -198,7 +198,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
         ("--dataset valut", "dataset: 'valut' is no dataset"),
         ("--dataset vault --every 5h", "every: '5h' is no cycle"),
         ("--dataset vault --at 25:00", "at: '25:00' is not a time of day such as 23:15"),
-        ("--dataset vault --vps pbx9", "vps: 'pbx9' is no virtual server"),
+        ("--dataset vault --servers pbx9", "vps: 'pbx9' is no virtual server"),
     ] {
         lab.refused(&format!("backup job add nightly {options}"), 2, words);
     }
@@ -206,8 +206,8 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
 
 fn the_list_keeps_its_servers_during_a_move(lab: &Lab) {
     let ids = |rows: &[Value]| rows.iter().map(|row| row["id"].clone()).collect::<Vec<_>>();
-    let before = ids(&lab.rows("vps list"));
-    lab.run("vps move pbx1 --to host1 --no-wait");
+    let before = ids(&lab.rows("server list"));
+    lab.run("server move pbx1 --to host1 --no-wait");
     wait_until("it runs on its new host", || {
         let rows = lab.items("/vps");
         assert_eq!(ids(&rows), before);

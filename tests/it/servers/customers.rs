@@ -64,17 +64,17 @@ fn guess(lab: &Lab, account: u32) {
 
 fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
     for (line, is_open) in [
-        ("partition countries bank --allow DE".to_owned(), false),
-        ("partition countries bank --off".to_owned(), true),
-        (format!("deny {} --partition bank --confirm", office()), false),
-        (format!("allow {} --partition bank", office()), true),
+        ("customer countries bank --allow DE".to_owned(), false),
+        ("customer countries bank --off".to_owned(), true),
+        (format!("deny {} --customer bank --confirm", office()), false),
+        (format!("allow {} --customer bank", office()), true),
     ] {
         lab.run(&line);
         wait_until(&line, || answers(lab, OWN) == is_open && answers(lab, NEIGHBOUR));
     }
     guess(lab, 199);
     assert!(answers(lab, OWN) && answers(lab, NEIGHBOUR) && lab.cluster.blocks(Host1).is_empty());
-    lab.run(&format!("allow remove {} --partition bank", office()));
+    lab.run(&format!("allow remove {} --customer bank", office()));
 }
 
 /// The office guesses passwords of several accounts, from several ports, until it is blocked.
@@ -82,7 +82,7 @@ fn guess_until_blocked(lab: &Lab) {
     let mut accounts = 200..;
     wait_until("the office is blocked", || {
         guess(lab, accounts.next().unwrap());
-        let ruling = lab.run(&format!("explain {} --partition bank --format json", office()));
+        let ruling = lab.run(&format!("explain {} --customer bank --format json", office()));
         serde_json::from_str::<Value>(&ruling).unwrap()["outcome"] == "blocked"
     });
     wait_until("both servers are closed to it", || !answers(lab, OWN) && !answers(lab, NEIGHBOUR));
@@ -97,9 +97,9 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
     };
     lab.add_pools("1G");
     for (partition, address) in [("bank", OWN), ("shop", NEIGHBOUR)] {
-        lab.run(&format!("partition add {partition}"));
-        let place = format!("--partition {partition} --host host1 --network LAN --address {address}");
-        lab.run(&format!("vps create {partition}1 --template registrar --grace 1 {place}"));
+        lab.run(&format!("customer add {partition}"));
+        let place = format!("--customer {partition} --host host1 --network LAN --address {address}");
+        lab.run(&format!("server add {partition}1 --template registrar --grace 1 {place}"));
     }
     wait_until("both answer", || answers(&lab, OWN) && answers(&lab, NEIGHBOUR));
     own_countries_and_lists_hold_at_the_own_server(&lab);
@@ -116,7 +116,7 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
             wait_until("the host is back", || lab.cluster.is_whole() && !answers(&lab, OWN));
             assert_eq!(early(&lab), 0);
         }
-        lab.run_at(Host2, &format!("unblock {} --partition bank", office()));
+        lab.run_at(Host2, &format!("unblock {} --customer bank", office()));
         wait_until("the own server answers", || answers(&lab, OWN));
         lab.register_at(OWN);
         assert!(!answers(&lab, NEIGHBOUR));
@@ -125,7 +125,7 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
         guess_until_blocked(&lab);
     }
     assert!(
-        !lab.rows("attacks --partition bank").is_empty() && lab.rows("attacks --partition shop").is_empty()
+        !lab.rows("attacks --customer bank").is_empty() && lab.rows("attacks --customer shop").is_empty()
     );
 }
 
@@ -149,5 +149,5 @@ fn the_page_about_billing_runs_as_it_is_written() {
     let month = fs::read_to_string(folder.path().join("acme.csv")).unwrap();
     assert!(month.starts_with("month,closed,partition,server,") && month.contains("acme-pbx"), "{month}");
     lab.settle();
-    assert_eq!((lab.rows("vps list").len(), lab.containers(Host1), lab.containers(Host2)), (0, 0, 0));
+    assert_eq!((lab.rows("server list").len(), lab.containers(Host1), lab.containers(Host2)), (0, 0, 0));
 }

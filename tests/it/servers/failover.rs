@@ -42,7 +42,7 @@ impl Lab {
     fn copy_until_the_target_is(&self, place: Place) {
         wait_until(&format!("a copy goes to {place}"), || {
             self.settle();
-            self.run("vps replicate pbx1");
+            self.run("server copy pbx1");
             self.newest_task("replicate")["to"]["name"] == place.name()
         });
     }
@@ -61,7 +61,7 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
     let test = "a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut";
     let Some(mut lab) = Lab::start(test) else { return };
     create_marked(&lab, "registrar");
-    lab.run("vps replicate pbx1");
+    lab.run("server copy pbx1");
     stop_palisade_for_longer_than_the_lease(&mut lab);
     fail_over_and_back(&mut lab, Lab::register_at, Lab::copy_until_the_target_is);
 }
@@ -77,7 +77,7 @@ fn a_third_host_stands_in_as_the_target_of_a_job_until_the_dead_one_is_back() {
 }
 
 fn create_marked(lab: &Lab, template: &str) {
-    lab.run(&format!("vps create pbx1 --template {template} --grace 1 --address {ADDRESS}"));
+    lab.run(&format!("server add pbx1 --template {template} --grace 1 --address {ADDRESS}"));
     fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
 }
 
@@ -101,7 +101,7 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&La
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
     assert_eq!(Place::HOSTS.map(|place| lab.containers(place)), [0, 1, 0]);
 
-    lab.run("vps failback --all-of host1");
+    lab.run("server failback --all-of host1");
     lab.wait_until_it_runs("pbx1", Host1);
     reach(lab, ADDRESS);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
@@ -142,11 +142,11 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
             office.enter().unwrap();
             let call = Call::to_the_echo(100);
             call.hears_its_echo();
-            lab.run("cluster drain host1 --no-wait");
+            lab.run("host drain host1 --no-wait");
             wait_for(3, "the move waits for the call", || {
                 lab.items("/vps-tasks").iter().any(|task| task["idle"]["calls"] == 1)
             });
-            lab.refused("vps create other --host host1", 3, "palisade host undrain host1");
+            lab.refused("server add other --host host1", 3, "palisade host undrain host1");
             // That takes longer than the gap for which a move waits.
             (0..8).for_each(|_| call.hears_its_echo());
             assert!(lab.newest_task("move")["idle"].is_object());
@@ -156,7 +156,7 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     lab.wait_until_it_runs("pbx", Host2);
     assert_eq!(lab.containers(Host1), 0);
 
-    let said = lab.run("cluster undrain host1");
+    let said = lab.run("host undrain host1");
     assert!(said.contains("pbx has moved to host1\n"), "{said}");
     lab.wait_until_it_runs("pbx", Host1);
     let talk = thread_in(&lab.cluster.network, Office, || Call::to_the_echo(100).hears_its_echo());
@@ -183,10 +183,10 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
     let file = lab.file("pbx", "etc/asterisk/pjsip.conf");
     let tcp = "\n[tcp]\ntype = transport\nprotocol = tcp\nbind = 0.0.0.0:5060\n";
     fs::write(&file, fs::read_to_string(&file).unwrap() + tcp).unwrap();
-    lab.run("vps set pbx --check sip");
-    lab.run("vps restart pbx");
+    lab.run("server set pbx --check sip");
+    lab.run("server restart pbx");
     lab.with_phone_at(ADDRESS, || {
-        for (line, kind) in [("cluster drain host1", "move"), ("vps restart pbx", "restart")] {
+        for (line, kind) in [("host drain host1", "move"), ("server restart pbx", "restart")] {
             let mut phone = thread_in(&lab.cluster.network, Office, idle_connection).join().unwrap();
             wait_until("the phone is known", || {
                 lab.vps("pbx")["service"]["longest_registration_seconds"].is_u64()
@@ -205,6 +205,8 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
             });
         }
         // The log has the count before this host has fetched the next report of the server's host.
-        wait_until("the server has the count", || lab.run("vps show pbx").contains("1 of 1 phone is back"));
+        wait_until("the server has the count", || {
+            lab.run("server show pbx").contains("1 of 1 phone is back")
+        });
     });
 }

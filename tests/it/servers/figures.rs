@@ -35,11 +35,11 @@ fn load(lab: &Lab) -> Value {
 fn a_history_fills_survives_a_restart_and_follows_its_server() {
     let Some(mut lab) = Lab::start(TEST) else { return };
     lab.without_default_copies("The server must stay on its dead host, whose last figures the test reads.");
-    lab.run("vps create pbx --template registrar --memory 64M --address 10.77.0.20");
+    lab.run("server add pbx --template registrar --memory 64M --address 10.77.0.20");
     let is_full = |row: &Value| MEASURED.iter().all(|key| row[key].is_number());
     wait_until("all figures are measured", || history(&lab).iter().any(is_full));
-    assert!(lab.rows_at(Host3, "vps history pbx --step hour").iter().any(is_full));
-    assert!(lab.run("vps history pbx").contains("bps"));
+    assert!(lab.rows_at(Host3, "server history pbx --step hour").iter().any(is_full));
+    assert!(lab.run("server history pbx").contains("bps"));
     let metrics = crate::metrics::checked(&lab.cluster);
     for series in [r#"palisade_vps_memory_bytes{server="pbx","#, "\npalisade_host_memory_used_bytes "] {
         assert!(metrics.contains(series), "{series} is not in\n{metrics}");
@@ -54,7 +54,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     });
 
     // A server that stands still has no new processor time, so these can only be the old figures.
-    lab.run("vps stop pbx");
+    lab.run("server stop pbx");
     let used = |lab: &Lab| {
         let rows = history(lab).into_iter().filter(|row| row["cpu_percent"].is_number());
         Vec::from_iter(rows.map(|row| (row["at"].clone(), row["cpu_percent"].clone())))
@@ -62,22 +62,22 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
     let before = used(&lab);
     assert!(!before.is_empty());
     lab.kill(Host1);
-    assert_eq!(lab.attempt(Host3, "vps history pbx").0, 1);
+    assert_eq!(lab.attempt(Host3, "server history pbx").0, 1);
     wait_until("the last load is shown as stale", || load(&lab)["stale_since"].is_string());
-    let last = lab.rows_at(Host3, "cluster load host1").remove(0);
+    let last = lab.rows_at(Host3, "host load host1").remove(0);
     assert!(last["processes"][0].is_object(), "{last}");
     lab.revive(Host1);
     wait_until("the history is back", || used(&lab) == before);
 
-    lab.run("vps move pbx --to host2");
+    lab.run("server move pbx --to host2");
     wait_until("the history has moved", || [files(&lab, Host1), files(&lab, Host2)] == [0, 1]);
     wait_until("the new host shows it", || used(&lab) == before);
-    lab.run("vps delete pbx --purge");
+    lab.run("server remove pbx --purge");
     wait_until("the history is removed", || files(&lab, Host2) == 0);
 }
 
 fn a_busy_process_is_shown_with_its_server(lab: &Lab) {
-    let mut spin = lab.command(Host1, "vps exec pbx");
+    let mut spin = lab.command(Host1, "server exec pbx");
     let mut busy = spin.args(["--", "sh", "-c", "while :; do :; done"]).stdin(Stdio::null()).spawn().unwrap();
     let mut shown = Value::Null;
     wait_until("the process is among the busiest", || {
@@ -86,7 +86,7 @@ fn a_busy_process_is_shown_with_its_server(lab: &Lab) {
         shown["processes"].as_array().is_some_and(|all| all.len() == 5 && all.iter().any(is_ours))
     });
     assert!(shown["cpu_percent"].as_f64() > Some(0.0) && shown["processors"].as_u64() > Some(0), "{shown}");
-    assert!(lab.run("cluster load host1").contains("load average"));
+    assert!(lab.run("host load host1").contains("load average"));
     busy.kill().unwrap();
     busy.wait().unwrap();
 }

@@ -18,7 +18,7 @@ impl Lab {
     /// What a machine is, once cloud-init has finished.
     fn identity_at(&self, place: Place, name: &str) -> String {
         wait_for(20, "the guest agent answers", || {
-            self.command(place, &format!("vps exec {name}"))
+            self.command(place, &format!("server exec {name}"))
                 .args(["--", "true"])
                 .output()
                 .unwrap()
@@ -43,7 +43,7 @@ fn after(lab: &Lab, place: Place, line: &str, name: &str) -> String {
     lab.run_at(place, line);
     let found = lab.identity_at(place, name);
     println!("after `{line}`:\n{found}");
-    lab.run_at(place, &format!("vps delete {name} --yes"));
+    lab.run_at(place, &format!("server remove {name} --yes"));
     found
 }
 
@@ -69,12 +69,12 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     with_input(
         &lab,
         Host1,
-        &format!("vps create pbx {machine} --image {} --user-data {user_data}", disk.display()),
+        &format!("server add pbx {machine} --image {} --user-data {user_data}", disk.display()),
         "the first word",
     );
     let first = lab.identity_at(Host1, "pbx");
     assert!(!lab.shell_at(Host1, "pbx", "dmesg").contains("invalid opcode"), "the processor model is whole");
-    with_input(&lab, Host1, "vps password pbx", "the second word");
+    with_input(&lab, Host1, "server password pbx", "the second word");
     let own = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
     let differences =
         |other: &str| own.lines().zip(other.lines()).filter(|(own, other)| own != other).count();
@@ -91,18 +91,18 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         "replication run geo",
         "replication pause geo",
         "backup job pause local",
-        &format!("vps export pbx --out {export}"),
-        "vps stop pbx",
+        &format!("server export pbx --out {export}"),
+        "server stop pbx",
     ] {
         lab.run(line);
     }
-    assert_eq!(differences(&after(&lab, Host1, "vps clone pbx twin", "twin")), 5);
+    assert_eq!(differences(&after(&lab, Host1, "server clone pbx twin", "twin")), 5);
     for dataset in ["vault", "cloud"] {
         let backup = lab.rows(&format!("backup list --dataset {dataset}")).remove(0);
         let line = format!("backup restore {} --as again", backup["id"].as_str().unwrap());
         assert_eq!(after(&lab, Host1, &line, "again"), own);
     }
-    assert_eq!(after(&lab, Host1, &format!("vps import {export} --as again"), "again"), own);
+    assert_eq!(after(&lab, Host1, &format!("server import {export} --as again"), "again"), own);
 
     lab.lose_hosts();
     lab.lose_disks(&Place::HOSTS);
@@ -115,6 +115,6 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     assert_eq!(after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"), own);
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.run_at(ELSEWHERE, "site takeover main pbx --i-know-the-source-is-off");
-    lab.run_at(ELSEWHERE, "vps start pbx");
+    lab.run_at(ELSEWHERE, "server start pbx");
     assert_eq!(lab.identity_at(ELSEWHERE, "pbx"), own);
 }

@@ -15,7 +15,7 @@ const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHB
 
 impl Lab {
     pub(super) fn shell_line(&self, name: &str, line: &str) -> Command {
-        let mut command = self.command(Host3, &format!("vps exec {name} --env WORD=given"));
+        let mut command = self.command(Host3, &format!("server exec {name} --env WORD=given"));
         command.args(["--", "sh", "-c", line]);
         command
     }
@@ -56,10 +56,10 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     let (archive, here) = (pack_image(scratch.path()), scratch.path().display().to_string());
     lab.refused(&format!("image add pbx {here}/cut.tar.gz"), 2, "cut short");
     lab.run(&format!("image add pbx {archive}"));
-    lab.refused("vps create pbx1 --image pbx", 2, "--ssh-key");
+    lab.refused("server add pbx1 --image pbx", 2, "--ssh-key");
     fs::write(scratch.path().join("key"), format!("\u{feff}{KEY}\r\n")).unwrap();
     lab.run(&format!(
-        "vps create pbx1 --image pbx --on host2 --ssh-key {here}/key --env GREETING=hello --grace 2"
+        "server add pbx1 --image pbx --on host2 --ssh-key {here}/key --env GREETING=hello --grace 2"
     ));
     assert_eq!(
         lab.rows("image list")[0]["places"].as_array().unwrap().len(),
@@ -73,15 +73,15 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     a_new_password_reaches_root_and_no_record(&lab);
     folders_travel_in_both_directions_and_links_stay_in_the_guest(&lab, scratch.path());
     a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(&lab);
-    assert_eq!(lab.run_at(Host3, "vps logs pbx1").matches("up with hello").count(), 4);
+    assert_eq!(lab.run_at(Host3, "server logs pbx1").matches("up with hello").count(), 4);
     assert!(lab.run("audit list").contains("vps.enter"));
 
-    assert!(lab.run("vps clone pbx1 copy --no-start").contains("stopped"));
-    assert!(lab.attempt(Host2, "vps shell copy").1.contains("run"));
-    assert!(lab.run("vps restart copy").contains("copy runs on"));
+    assert!(lab.run("server clone pbx1 copy --no-start").contains("stopped"));
+    assert!(lab.attempt(Host2, "server shell copy").1.contains("run"));
+    assert!(lab.run("server restart copy").contains("copy runs on"));
     for line in [
-        "vps delete copy --purge",
-        "vps delete pbx1 --purge",
+        "server remove copy --purge",
+        "server remove pbx1 --purge",
         "backup job remove nightly",
         "backup dataset remove vault --with-backups",
     ] {
@@ -97,7 +97,7 @@ fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
     let output = with_input(lab.shell_line("pbx1", "cat; echo $WORD >&2; exit 7"), &input);
     assert!(output.stdout == input);
     assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(7), &b"given\n"[..]));
-    assert_eq!(with_input(lab.command(Host2, "vps shell pbx1"), b"hostname").stdout, b"pbx1\n");
+    assert_eq!(with_input(lab.command(Host2, "server shell pbx1"), b"hostname").stdout, b"pbx1\n");
 
     let mut cut = lab
         .shell_line("pbx1", "echo; exec sleep 777")
@@ -114,7 +114,7 @@ fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
 }
 
 fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
-    let output = with_input(lab.command(Host3, "vps password pbx1"), b"Vb7-kq2-Lm9x\r\n");
+    let output = with_input(lab.command(Host3, "server password pbx1"), b"Vb7-kq2-Lm9x\r\n");
     assert!(output.status.success(), "{output:?}");
     let hash = lab.inside("pbx1", "grep ^root: /etc/shadow | cut -d: -f2");
     let salt = hash.split('$').nth(2).unwrap();
@@ -127,20 +127,20 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here
     fs::create_dir_all(here.join("conf/deep")).unwrap();
     fs::write(here.join("conf/deep/ä b"), "text").unwrap();
     let (conf, back) = (here.join("conf"), here.join("back"));
-    lab.run_at(Host3, &format!("vps cp {} pbx1:/tmp", conf.display()));
-    lab.run_at(Host3, &format!("vps cp pbx1:/tmp/conf {}", back.display()));
+    lab.run_at(Host3, &format!("server cp {} pbx1:/tmp", conf.display()));
+    lab.run_at(Host3, &format!("server cp pbx1:/tmp/conf {}", back.display()));
     assert_eq!(fs::read_to_string(back.join("deep/ä b")).unwrap(), "text");
-    lab.run(&format!("vps cp {}/. pbx1:/tmp", conf.display()));
-    lab.run(&format!("vps cp pbx1:/tmp/deep/. {}", back.display()));
+    lab.run(&format!("server cp {}/. pbx1:/tmp", conf.display()));
+    lab.run(&format!("server cp pbx1:/tmp/deep/. {}", back.display()));
     assert_eq!(fs::read_to_string(back.join("ä b")).unwrap(), "text", "`/.` means what the folder holds");
 
     lab.inside(
         "pbx1",
         &format!("ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts", here.join("key").display()),
     );
-    assert_eq!(lab.run("vps cp pbx1:/tmp/own -"), "root:x:0:0::/root:/bin/sh\n");
+    assert_eq!(lab.run("server cp pbx1:/tmp/own -"), "root:x:0:0::/root:/bin/sh\n");
     let before = fs::read_dir(here).unwrap().count();
-    lab.refused(&format!("vps cp pbx1:/tmp/hosts {}/got", here.display()), 3, "/tmp/hosts");
+    lab.refused(&format!("server cp pbx1:/tmp/hosts {}/got", here.display()), 3, "/tmp/hosts");
     assert_eq!(fs::read_dir(here).unwrap().count(), before);
 }
 
@@ -153,22 +153,22 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
         lab.run("backup job run nightly");
     }
     let before = lab.vps("pbx1");
-    lab.run("vps snapshot pbx1 monday");
+    lab.run("server snapshot pbx1 monday");
     lab.inside("pbx1", "echo broken >/mark");
-    assert_eq!(lab.run("vps cp pbx1:/mark - --from monday"), "third\n");
-    assert!(lab.run("vps rollback pbx1 monday --yes").contains("before-rollback-1"));
+    assert_eq!(lab.run("server cp pbx1:/mark - --from monday"), "third\n");
+    assert!(lab.run("server rollback pbx1 monday --yes").contains("before-rollback-1"));
     assert_eq!(lab.inside("pbx1", "cat /mark"), "third");
-    assert_eq!(lab.run("vps cp pbx1:/mark - --from before-rollback-1"), "broken\n");
+    assert_eq!(lab.run("server cp pbx1:/mark - --from before-rollback-1"), "broken\n");
 
     // The server's own pool has dropped the oldest backup, which was the base of the second.
     let oldest = lab.rows("backup list")[2]["id"].as_str().unwrap().to_owned();
-    assert_eq!(lab.run_at(Host3, &format!("vps cp pbx1:/mark - --from {oldest}")), "first\n");
+    assert_eq!(lab.run_at(Host3, &format!("server cp pbx1:/mark - --from {oldest}")), "first\n");
     lab.run(&format!("backup restore {oldest} --replace"));
     assert_eq!(lab.inside("pbx1", "cat /mark; echo fourth >/mark"), "first");
     let after = lab.vps("pbx1");
     assert!(["id", "address", "mac", "backup_jobs"].iter().all(|member| after[member] == before[member]));
     lab.run("backup job run nightly");
     let newest = lab.rows("backup list")[0]["id"].as_str().unwrap().to_owned();
-    lab.run("vps restart pbx1");
-    assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {newest}")), "fourth\n");
+    lab.run("server restart pbx1");
+    assert_eq!(lab.run(&format!("server cp pbx1:/mark - --from {newest}")), "fourth\n");
 }

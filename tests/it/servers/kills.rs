@@ -12,29 +12,29 @@ use crate::support::wait_until;
 
 /// Each job, and the step before whose end a host is killed. `OTHER` is the host without `pbx1`.
 const KILLS: [(&str, u64, Victim); 24] = [
-    ("vps create new --host OWNER", 0, Victim::Owner),
-    ("vps move pbx1 --to OTHER --now", 6, Victim::Owner),
-    ("vps clone pbx1 new", 0, Victim::Owner),
-    ("vps clone pbx1 new", 1, Victim::Owner),
-    ("vps delete new", 0, Victim::Owner),
-    ("vps delete new", 1, Victim::Owner),
-    ("vps move pbx1 --to OTHER --now", 0, Victim::Other),
-    ("vps move pbx1 --to OTHER --now", 1, Victim::Owner),
-    ("vps move pbx1 --to OTHER --now", 2, Victim::Owner),
-    ("vps move pbx1 --to OTHER --now", 2, Victim::Other),
-    ("vps move pbx1 --to OTHER --now", 4, Victim::Other),
-    ("vps move pbx1 --to OTHER --now", 7, Victim::Owner),
-    ("vps move pbx1 --to OTHER --now", 8, Victim::Other),
-    ("vps move pbx1 --to OTHER --now", 9, Victim::Other),
-    ("vps move pbx1 --to OTHER --now", 10, Victim::Other),
-    ("vps replicate pbx1", 0, Victim::Owner),
-    ("vps replicate pbx1", 1, Victim::Owner),
-    ("vps replicate pbx1", 1, Victim::Other),
-    ("vps takeover pbx1 --to OTHER", 0, Victim::Other),
-    ("vps takeover pbx1 --to OTHER", 1, Victim::Owner),
-    ("vps takeover pbx1 --to OTHER", 4, Victim::Other),
-    ("vps drill pbx1 --on OTHER", 0, Victim::Other),
-    ("vps drill pbx1 --on OTHER", 1, Victim::Other),
+    ("server add new --host OWNER", 0, Victim::Owner),
+    ("server move pbx1 --to OTHER --now", 6, Victim::Owner),
+    ("server clone pbx1 new", 0, Victim::Owner),
+    ("server clone pbx1 new", 1, Victim::Owner),
+    ("server remove new", 0, Victim::Owner),
+    ("server remove new", 1, Victim::Owner),
+    ("server move pbx1 --to OTHER --now", 0, Victim::Other),
+    ("server move pbx1 --to OTHER --now", 1, Victim::Owner),
+    ("server move pbx1 --to OTHER --now", 2, Victim::Owner),
+    ("server move pbx1 --to OTHER --now", 2, Victim::Other),
+    ("server move pbx1 --to OTHER --now", 4, Victim::Other),
+    ("server move pbx1 --to OTHER --now", 7, Victim::Owner),
+    ("server move pbx1 --to OTHER --now", 8, Victim::Other),
+    ("server move pbx1 --to OTHER --now", 9, Victim::Other),
+    ("server move pbx1 --to OTHER --now", 10, Victim::Other),
+    ("server copy pbx1", 0, Victim::Owner),
+    ("server copy pbx1", 1, Victim::Owner),
+    ("server copy pbx1", 1, Victim::Other),
+    ("server takeover pbx1 --to OTHER", 0, Victim::Other),
+    ("server takeover pbx1 --to OTHER", 1, Victim::Owner),
+    ("server takeover pbx1 --to OTHER", 4, Victim::Other),
+    ("server drill pbx1 --on OTHER", 0, Victim::Other),
+    ("server drill pbx1 --on OTHER", 1, Victim::Other),
     ("backup restore POINT --as new", 0, Victim::Other),
 ];
 
@@ -57,9 +57,9 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
     // `make kills` runs all.
     let rounds =
         std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
-    lab.run("vps create pbx1 --grace 5");
+    lab.run("server add pbx1 --grace 5");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
-    lab.run("vps replicate pbx1");
+    lab.run("server copy pbx1");
     for (job, step, victim) in KILLS.into_iter().cycle().take(rounds) {
         let owner = READY.into_iter().find(|place| lab.vps("pbx1")["host"]["name"] == place.name()).unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
@@ -69,7 +69,7 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
         let is_it = |task: &Value| {
-            !known.contains(&task["id"]) && (task["kind"] == "replicate") == job.contains("replicate")
+            !known.contains(&task["id"]) && (task["kind"] == "replicate") == job.starts_with("server copy")
         };
         let task = |lab: &Lab| tasks(lab).into_iter().find(is_it);
         let done = watch(&lab, is_it, step);
@@ -90,9 +90,9 @@ fn a_job_whose_host_is_killed_ends_done_or_undone() {
 #[test]
 fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing() {
     let Some(mut lab) = Lab::start("a_host_that_is_killed_inside_a_routine_copy") else { return };
-    lab.run("vps create pbx1 --host host1 --grace 1");
+    lab.run("server add pbx1 --host host1 --grace 1");
     lab.inside("pbx1", "printf kept >/mark; echo first >/noise");
-    lab.run("vps replicate pbx1");
+    lab.run("server copy pbx1");
     for victim in [Host2, Host1] {
         let (_, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.kill(victim));
         lab.revive(victim);
@@ -178,14 +178,14 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 /// Makes what a job needs, and returns its command.
 fn prepare(lab: &Lab, job: &str, owner: Place, other: Place) -> String {
     if servers(lab).iter().any(|vps| vps["name"] == "new") {
-        lab.run("vps delete new --purge");
+        lab.run("server remove new --purge");
     }
-    if job.contains("delete") {
-        lab.run(&format!("vps create new --host {owner}"));
+    if job.starts_with("server remove") {
+        lab.run(&format!("server add new --host {owner}"));
     }
     let mut point = String::new();
     if ["takeover", "drill", "restore"].iter().any(|word| job.contains(word)) {
-        lab.run("vps replicate pbx1");
+        lab.run("server copy pbx1");
         point = newest_point(lab, "replica");
     }
     job.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)

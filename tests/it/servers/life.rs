@@ -33,10 +33,10 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
 #[test]
 fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else { return };
-    lab.refused("vps create pbx1", 3, "does not run; run `sudo palisade setup`");
+    lab.refused("server add pbx1", 3, "does not run; run `sudo palisade setup`");
     lab.start_engine_service(Host1, false);
     lab.refused(
-        "vps create pbx1",
+        "server add pbx1",
         3,
         "it has no pool of btrfs; run `sudo palisade storage init --path FOLDER_ON_BTRFS`",
     );
@@ -50,7 +50,7 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         "{pools}"
     );
     for (place, address) in [(Host1, "10.77.0.20"), (Host2, "10.77.0.30")] {
-        let create = format!("vps create pbx --template registrar --memory 64M --address {address}");
+        let create = format!("server add pbx --template registrar --memory 64M --address {address}");
         a_result_has_the_task_and_the_server(&lab, &lab.rows_at(place, &create)[0], address);
         lab.register_at(address);
         a_server_shows_its_host_and_its_storage(&lab, place);
@@ -60,9 +60,9 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         one_command_acts_on_several_servers(&lab, place);
         assert_eq!(lab.containers(place), 2);
         for name in ["main", "copy"] {
-            assert_eq!(lab.rows(&format!("vps delete {name}"))[0]["state"], "completed");
+            assert_eq!(lab.rows(&format!("server remove {name}"))[0]["state"], "completed");
         }
-        assert_eq!((lab.rows("vps list").len(), lab.containers(place)), (0, 0));
+        assert_eq!((lab.rows("server list").len(), lab.containers(place)), (0, 0));
         a_deleted_server_comes_back_or_is_erased(&lab, address);
     }
     lab.settle();
@@ -86,12 +86,12 @@ fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str
         let task = lab.rows(&format!("tasks {verb} {}", result["task"].as_str().unwrap())).remove(0);
         assert_eq!(task["id"], result["tasks"][0]["id"]);
     }
-    assert!(lab.rows("vps logs pbx").iter().all(|row| row["line"].is_string()));
+    assert!(lab.rows("server logs pbx").iter().all(|row| row["line"].is_string()));
 }
 
 fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: Place) {
     wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
-    let vps = lab.rows("vps show pbx").remove(0);
+    let vps = lab.rows("server show pbx").remove(0);
     assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
     let [used, room] =
         ["referenced_bytes", "provisioned_bytes"].map(|key| vps["storage"][key].as_u64().unwrap());
@@ -99,19 +99,26 @@ fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: Place) {
 }
 
 fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
-    let mut row = lab.rows("vps list").remove(0);
-    lab.run("vps rename pbx main");
+    let mut row = lab.rows("server list").remove(0);
+    lab.run("server rename pbx main");
     row["name"] = "main".into();
-    let rows = lab.rows("vps list");
+    let rows = lab.rows("server list");
     // Its service is a measurement, which may have changed meanwhile.
     row["service"] = rows[0]["service"].clone();
     assert_eq!(rows, [row]);
 }
 
 fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
-    lab.refused(&format!("vps clone main copy --address {address}"), 3, "in use by the virtual server main");
+    lab.refused(
+        &format!("server clone main copy --address {address}"),
+        3,
+        "in use by the virtual server main",
+    );
     let free = lab.rows("network list")[0]["next_free_address"].clone();
-    assert_eq!(lab.rows("vps clone main copy --exclude-from-backup next")[0]["servers"][0]["name"], "copy");
+    assert_eq!(
+        lab.rows("server clone main copy --exclude-from-backup next")[0]["servers"][0]["name"],
+        "copy"
+    );
     let (original, clone) = (lab.vps("main"), lab.vps("copy"));
     assert!(clone["address"] == free && clone["running_mac"] != original["running_mac"], "{clone}");
     lab.register_at(free.as_str().unwrap());
@@ -119,21 +126,21 @@ fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
 
 fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str) {
     let taken = lab.vps("copy")["mac"].as_str().unwrap().to_owned();
-    lab.refused(&format!("vps mac main {taken}"), 3, "in use by the virtual server copy");
-    lab.refused("vps mac main 01:00:5e:00:00:01", 2, "is a multicast address");
-    lab.run("vps mac main 02-AA-00-00-00-01 --live");
+    lab.refused(&format!("server mac main {taken}"), 3, "in use by the virtual server copy");
+    lab.refused("server mac main 01:00:5e:00:00:01", 2, "is a multicast address");
+    lab.run("server mac main 02-AA-00-00-00-01 --live");
     assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:01");
     wait_until("the office has heard of the new address", || {
         let mut neighbours = lab.cluster.network.run_in(Place::Office, "/usr/sbin/ip");
         output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
     });
     assert!(
-        lab.run("vps mac main 02:aa:00:00:00:02")
+        lab.run("server mac main 02:aa:00:00:00:02")
             .contains("from its next start; it runs with 02:aa:00:00:00:01")
     );
-    assert!(lab.run("vps stop main").contains("has stopped gracefully"));
+    assert!(lab.run("server stop main").contains("has stopped gracefully"));
     assert_eq!(lab.vps("main")["last_stop"]["grace_seconds"], 60);
-    assert_eq!(lab.rows("vps start main")[0]["servers"][0]["wanted"], "running");
+    assert_eq!(lab.rows("server start main")[0]["servers"][0]["wanted"], "running");
     assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:02");
 }
 
@@ -158,13 +165,13 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
         return;
     };
     lab.without_default_copies("The server must wait for its killed host, however long that takes to start.");
-    lab.run("vps create pbx1 --template registrar --address 10.77.0.20");
+    lab.run("server add pbx1 --template registrar --address 10.77.0.20");
     lab.register_at("10.77.0.20");
     guess_at(&lab, "10.77.0.66", "10.77.0.20");
     wait_until("the attack names the server", || lab.run("attacks").contains("pbx1"));
     wait_until("its host drops the attacker", || lab.cluster.kernel_holds(Host1, [10, 77, 0, 66].into()));
-    lab.run("vps set pbx1 --rule sweep=observe --bad-registrations-per-minute 30");
-    assert!(lab.run("vps show pbx1").contains("sweep=observe, 30 bad registrations a minute"));
+    lab.run("server set pbx1 --rule sweep=observe --bad-registrations-per-minute 30");
+    assert!(lab.run("server show pbx1").contains("sweep=observe, 30 bad registrations a minute"));
 
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.kill(Host1);

@@ -50,33 +50,33 @@ impl Lab {
 fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     let test = "limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot";
     let Some(mut lab) = Lab::start(test) else { return };
-    lab.run("vps create pbx --address 10.77.0.20 --memory 64M --grace 1");
+    lab.run("server add pbx --address 10.77.0.20 --memory 64M --grace 1");
     assert!(!lab.is_answered_as("pbx", FLOATING));
     let remedy = format!("palisade server set pbx --allow-address {FLOATING}");
-    wait_until("the drop is shown", || lab.run("vps show pbx").contains(&remedy));
+    wait_until("the drop is shown", || lab.run("server show pbx").contains(&remedy));
     assert!(
         lab.attempt(Host1, "status")
             .1
             .contains("pbx: its anti-spoofing filter drops packets from the address")
     );
-    lab.run(&format!("vps set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
+    lab.run(&format!("server set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
     lab.assert_is_limited("pbx");
 
-    lab.run("vps replicate pbx");
-    lab.run("vps clone pbx clone --address 10.77.0.21");
+    lab.run("server copy pbx");
+    lab.run("server clone pbx clone --address 10.77.0.21");
     wait_until("the clone runs", || lab.succeeds_inside("clone", "true"));
     assert!(!lab.is_answered_as("clone", FLOATING), "only the provider shares an address");
-    lab.run(&format!("vps set clone --allow-address {FLOATING}"));
+    lab.run(&format!("server set clone --allow-address {FLOATING}"));
     lab.assert_is_limited("clone");
-    lab.run("vps move clone --to host2");
+    lab.run("server move clone --to host2");
     lab.assert_is_limited("clone");
-    lab.run(&format!("vps set clone --disallow-address {FLOATING}"));
+    lab.run(&format!("server set clone --disallow-address {FLOATING}"));
     lab.run("backup dataset add vault --host host2 --keep-last 1");
-    lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
+    lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
     lab.run("backup job run nightly");
-    lab.run("vps takeover pbx --to host2");
+    lab.run("server takeover pbx --to host2");
     lab.assert_is_limited("pbx");
-    lab.run("vps delete pbx");
+    lab.run("server remove pbx");
     lab.run("backup restore pbx");
     lab.assert_is_limited("pbx");
 
@@ -91,8 +91,8 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
 #[test]
 fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     let Some(lab) = Lab::start("a_quota_is_exact_under_200_requests_at_once_at_three_hosts") else { return };
-    lab.run("partition add acme");
-    lab.run("partition set acme --servers 7");
+    lab.run("customer add acme");
+    lab.run("customer set acme --servers 7");
     let start = Barrier::new(200);
     let create = |number: usize| {
         let (place, name) = (Place::HOSTS[number % 3], format!("s{number}"));
@@ -116,9 +116,9 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     let refused = ended.iter().filter(|(_, said)| said.contains("quota of acme for servers is 7"));
     assert_eq!(refused.count(), 193, "{ended:?}");
     lab.settle();
-    assert_eq!(lab.rows("vps list").len(), 7);
-    lab.refused("vps create more --partition acme --memory 16M", 3, "quota of acme for servers is 7");
-    let shown = lab.run("partition show acme");
+    assert_eq!(lab.rows("server list").len(), 7);
+    lab.refused("server add more --customer acme --memory 16M", 3, "quota of acme for servers is 7");
+    let shown = lab.run("customer show acme");
     assert!(shown.lines().any(|line| line.split_whitespace().eq(["servers", "7", "7"])), "{shown}");
 }
 
@@ -126,11 +126,11 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
 fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
     let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else { return };
     lab.without_default_copies("The second pool must be empty, so that it can be removed.");
-    lab.refused("vps create huge --memory 15T", 3, "15 TiB of memory do not fit");
-    lab.run("vps create pbx --memory 64M --grace 1");
-    lab.refused("vps set pbx --disk 2G", 3, "less than a disk of 2 GiB");
+    lab.refused("server add huge --memory 15T", 3, "15 TiB of memory do not fit");
+    lab.run("server add pbx --memory 64M --grace 1");
+    lab.refused("server set pbx --disk 2G", 3, "less than a disk of 2 GiB");
     lab.run("storage grow btrfs --to 3G");
-    lab.run("vps set pbx --disk 2G");
+    lab.run("server set pbx --disk 2G");
     assert!(lab.run("capacity show").contains("64 MiB"));
 
     lab.refused("storage remove btrfs", 3, "still has virtual servers");

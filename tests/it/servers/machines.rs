@@ -50,7 +50,7 @@ impl Machines {
             lab.run(&format!("image add counter {} --host host2", iso.display())).contains("--iso counter")
         );
         let create =
-            "vps create vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
+            "server add vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
         lab.refused(create, 2, "--disk 20G");
         lab.run(&format!("{create} --disk 64M"));
         let mut machines = Self {
@@ -108,7 +108,7 @@ impl Machines {
         let hosts = self.hosts();
         let known =
             Vec::from_iter(self.lab.cluster.items(Host3, "/vps-tasks").iter().map(|task| task["id"].clone()));
-        let line = format!("vps move vm --to {} --live --no-wait", hosts[1]);
+        let line = format!("server move vm --to {} --live --no-wait", hosts[1]);
         wait_until("the host that was struck last is back", || self.lab.attempt(Host3, &line).0 == 0);
         let done = watch(&self.lab, |task| !known.contains(&task["id"]), steps);
         if done == 2 {
@@ -159,23 +159,23 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
         return;
     };
     let lab = &machines.lab;
-    lab.refused("vps cp vm:/etc/hosts -", 2, "qemu-guest-agent");
-    assert!(lab.run("vps move vm --to host2 --live").contains("it ran on"));
+    lab.refused("server cp vm:/etc/hosts -", 2, "qemu-guest-agent");
+    assert!(lab.run("server move vm --to host2 --live").contains("it ran on"));
     assert_eq!(machines.hosts()[0], Host2);
     let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
     assert!(drive(Host2).contains("installer.iso") && lab.vps("vm")["iso"] == "counter");
-    assert_eq!(lab.run("vps eject vm"), "ejected counter from vm\n");
+    assert_eq!(lab.run("server eject vm"), "ejected counter from vm\n");
     let volume = machines.volume(Host2);
     assert!(!drive(Host2).contains("installer.iso") && !volume.join("installer.iso").exists());
     lab.run("image remove counter");
 
-    lab.run("cluster drain host2");
+    lab.run("host drain host2");
     assert_eq!((machines.hosts()[0], &machines.newest_task()["live"]), (Host1, &Value::Bool(true)));
-    lab.run("cluster undrain host2");
+    lab.run("host undrain host2");
     machines.suffer(2, 1, Blow::Kill);
-    machines.lab.run("vps stop vm");
+    machines.lab.run("server stop vm");
     let other = if machines.lab.vps("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
-    machines.lab.refused(&format!("vps move vm --to {other} --live"), 3, "without --live");
+    machines.lab.refused(&format!("server move vm --to {other} --live"), 3, "without --live");
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.set_cable(ELSEWHERE, "down");
     lab.run_at(ELSEWHERE, "site takeover main vm --i-know-the-source-is-off");
-    machines.id_at_site = lab.rows_at(ELSEWHERE, "vps list")[0]["id"].as_str().unwrap().to_owned();
+    machines.id_at_site = lab.rows_at(ELSEWHERE, "server list")[0]["id"].as_str().unwrap().to_owned();
     machines.runs_with(ELSEWHERE, 2);
     machines.write(ELSEWHERE, 3);
     lab.set_cable(ELSEWHERE, "up");

@@ -47,14 +47,17 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
         return;
     };
     let repository = lab.cluster.data(Host1).with_file_name("repository").display().to_string();
-    lab.run("vps create pbx1 --host host1 --template registrar --grace 1 --address 10.77.0.20");
+    lab.run("server add pbx1 --host host1 --template registrar --grace 1 --address 10.77.0.20");
     lab.shell_at(Host1, "pbx1", "echo saved > /mark");
     lab.run("user add ada@example.net --role administrator --no-mail");
     lab.run("deny 203.0.113.9");
     let password = lab.add_repository(&format!("{repository} --with-state --check"));
     lab.run("backup job run nightly");
     let backup = lab.rows("backup list").remove(0);
-    assert_eq!(lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())), "saved\n");
+    assert_eq!(
+        lab.run(&format!("server cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap())),
+        "saved\n"
+    );
     let run = lab.items("/schedules/nightly/runs").remove(0);
     assert!(run["ended_at"].is_string(), "{run}");
     wait_for(2, "the state is backed up after the run", || {
@@ -140,8 +143,9 @@ fn a_state_and_an_export_of_format_1_open_completely() {
     assert!(sign_in(code.trim()).contains("csrf_token"));
 
     wait_until("the import is accepted", || {
-        lab.attempt(ELSEWHERE, &format!("vps import {}/export-1.tar.zst --no-start", stored.display())).0 == 0
+        lab.attempt(ELSEWHERE, &format!("server import {}/export-1.tar.zst --no-start", stored.display())).0
+            == 0
     });
-    assert_eq!(lab.run_at(ELSEWHERE, "vps cp stored:/srv/mark -"), "kept\n");
-    assert_eq!(lab.rows_at(ELSEWHERE, "vps list")[0]["network"], "FOURTEEN");
+    assert_eq!(lab.run_at(ELSEWHERE, "server cp stored:/srv/mark -"), "kept\n");
+    assert_eq!(lab.rows_at(ELSEWHERE, "server list")[0]["network"], "FOURTEEN");
 }

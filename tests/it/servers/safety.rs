@@ -26,10 +26,10 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     add_bridge(Host1);
     let added = lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
     assert!(added.contains("host host2 has no bridge br1") && !added.contains("each host makes"), "{added}");
-    lab.run("vps create pbx1 --network VOICE --grace 1");
-    lab.refused("vps move pbx1 --to host2", 3, "host host2 has no bridge br1 for the network VOICE");
+    lab.run("server add pbx1 --network VOICE --grace 1");
+    lab.refused("server move pbx1 --to host2", 3, "host host2 has no bridge br1 for the network VOICE");
     add_bridge(Host2);
-    lab.run("vps move pbx1 --to host2");
+    lab.run("server move pbx1 --to host2");
 
     ip(&lab, Host2, "link delete br1");
     wait_until("the server is reported", || attention(&lab).contains("br1"));
@@ -44,33 +44,33 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
 
     ip(&lab, Host1, "route add 10.89.0.0/16 dev br0");
     assert!(lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0").contains("reaches 10.89.1.0/24 already"));
-    lab.refused("vps create pbx2 --network TYPO --host host2", 3, "has no bridge vmbr0");
+    lab.refused("server add pbx2 --network TYPO --host host2", 3, "has no bridge vmbr0");
     assert!(lab.run("network add OWN 10.90.0.0/24").contains("each host makes the bridge pal-own"));
-    lab.run("vps create pbx2 --network OWN --grace 1");
+    lab.run("server add pbx2 --network OWN --grace 1");
     assert!(ip(&lab, Host1, "-o address show pal-own").contains("10.90.0.1/24"));
 }
 
 #[test]
 fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else { return };
-    lab.run("vps create pbx1 --grace 1");
+    lab.run("server add pbx1 --grace 1");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     let since = lab.vps("pbx1")["since"].clone();
     // All of the host's memory is within its capacity, but is never free.
     let memory = fs::read_to_string("/proc/meminfo").unwrap();
     let kib: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
-    lab.run(&format!("vps set pbx1 --memory {}M", kib / 1024));
-    let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2");
+    lab.run(&format!("server set pbx1 --memory {}M", kib / 1024));
+    let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2");
     assert!(code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"), "{said}");
     assert_eq!(lab.vps("pbx1")["since"], since);
-    lab.run("vps set pbx1 --memory 64M");
+    lab.run("server set pbx1 --memory 64M");
     lab.settle();
 
     // No check sees that a file is in the way of the server's folder.
     let folder = lab.cluster.data(Host2).with_file_name("data-engines/servers");
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(lab.vps("pbx1")["id"].as_str().unwrap()), "").unwrap();
-    lab.refused("vps move pbx1 --to host2", 1, "pbx1 does not start on host2, so it goes on at host1");
+    lab.refused("server move pbx1 --to host2", 1, "pbx1 does not start on host2, so it goes on at host1");
     wait_until("it runs at its source", || lab.vps("pbx1")["state"] == "running");
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
     assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
@@ -85,7 +85,7 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
         ip(&lab, place, "address add 10.88.0.1/24 dev br1");
     }
     lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
-    lab.run("vps create pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
+    lab.run("server add pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
     wait_until("it answers", || lab.vps("pbx1")["service"]["state"] == "answering");
     let runs_on = |host: &str| {
         let server = lab.vps("pbx1");
@@ -95,14 +95,14 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     // From its next start on, its answers to strangers get lost.
     let script = "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
     fs::write(lab.file("pbx1", "etc/services.d/registrar"), script).unwrap();
-    let (code, said) = lab.attempt(Host1, "vps move pbx1 --to host2 --now");
+    let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2 --now");
     assert!(code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"), "{said}");
     assert!(said.contains("it answers no SIP from outside its subnet"), "{said}");
     wait_until("it runs at its source", || runs_on("host1"));
 
     // Now it has dropped strangers before the move, too.
     lab.settle();
-    lab.run("vps move pbx1 --to host2 --now");
+    lab.run("server move pbx1 --to host2 --now");
     wait_until("it runs at its target", || runs_on("host2"));
 }
 
@@ -112,10 +112,10 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
         return;
     };
     lab.without_default_copies("The test deletes recovery points, and no round may make new ones meanwhile.");
-    lab.run("vps create pbx1 --grace 1");
+    lab.run("server add pbx1 --grace 1");
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     let replicas = || {
-        let points = lab.rows("vps points pbx1").into_iter().filter(|point| point["kind"] == "replica");
+        let points = lab.rows("server points pbx1").into_iter().filter(|point| point["kind"] == "replica");
         points.map(|point| point["id"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
     let delete_newest = || {
@@ -131,11 +131,11 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
 
     let (since, lost) = (lab.vps("pbx1")["since"].clone(), delete_newest());
     // The host may also find the loss by itself before the command does.
-    let (code, said) = lab.attempt(Host1, &format!("vps takeover pbx1 --to host2 --point {lost}"));
+    let (code, said) = lab.attempt(Host1, &format!("server takeover pbx1 --to host2 --point {lost}"));
     assert!(code != 0 && lab.vps("pbx1")["since"] == since, "{said}");
     assert_eq!(replicas(), *std::slice::from_ref(&oldest));
     lab.run("replication pause offsite");
-    let said = lab.run(&format!("vps takeover pbx1 --to host2 --point {oldest}"));
+    let said = lab.run(&format!("server takeover pbx1 --to host2 --point {oldest}"));
     assert!(said.contains("it has no recovery point until the job offsite runs"), "{said}");
     let needs = attention(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");
@@ -146,10 +146,10 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
 #[test]
 fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays() {
     let Some(lab) = Lab::start("a_backup_without_its_telephone_system_fails_its_check") else { return };
-    lab.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    lab.run("server add pbx1 --template registrar --grace 1 --address 10.77.0.20");
     lab.register_at("10.77.0.20");
     lab.run("backup dataset add vault --keep-last 1 --check");
-    lab.run("backup job add nightly --dataset vault --vps pbx1");
+    lab.run("backup job add nightly --dataset vault --servers pbx1");
     assert!(lab.run("backup job run nightly").contains("pbx1: its copy passed the check"));
     fs::remove_file(lab.file("pbx1", "usr/bin/palisade")).unwrap();
     lab.refused(
@@ -157,7 +157,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
         1,
         "answered no SIP on port 5060, which pbx1 did when it was copied",
     );
-    let backups = || lab.rows("backup list --vps pbx1");
+    let backups = || lab.rows("backup list --servers pbx1");
     let marks: Vec<Value> = backups().iter().map(|backup| backup["check"]["state"].clone()).collect();
     assert_eq!(marks, ["failed", "passed"]);
     wait_until("the list has sizes", || {
@@ -165,7 +165,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
     });
     assert!(attention(&lab).contains("failed its restore test"));
 
-    lab.run("vps delete pbx1");
+    lab.run("server remove pbx1");
     let restored = lab.run(&format!("backup restore {}", backups()[1]["id"].as_str().unwrap()));
     assert!(restored.contains("its jobs: default_copies,nightly"), "{restored}");
     lab.register_at("10.77.0.20");

@@ -33,7 +33,7 @@ impl Lab {
 
     /// A cluster with the server `pbx1`, and a paired site.
     pub(super) fn add_site(&mut self) -> String {
-        self.run(&format!("vps create pbx1 --host host1 --template registrar --grace 1 --address {ADDRESS}"));
+        self.run(&format!("server add pbx1 --host host1 --template registrar --grace 1 --address {ADDRESS}"));
         self.add_other_cluster(false);
         self.run_at(ELSEWHERE, "storage init --loop 1G");
         self.pair("")
@@ -41,7 +41,7 @@ impl Lab {
 
     /// Runs a line of the shell in a server, in the cluster of this host.
     pub(super) fn shell_at(&self, place: Place, name: &str, line: &str) -> String {
-        output_of(self.command(place, &format!("vps exec {name}")).args(["--", "sh", "-c", line]))
+        output_of(self.command(place, &format!("server exec {name}")).args(["--", "sh", "-c", line]))
     }
 
     fn server_at(&self, place: Place) -> Value {
@@ -78,7 +78,7 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     assert_eq!(lab.server_at(ELSEWHERE)["mac"], mac);
     lab.set_cable(ELSEWHERE, "up");
     wait_for(2, "the source stops its own copy", || lab.containers(Host1) == 0);
-    lab.refused("vps start pbx1", 3, "palisade site failback offsite pbx1");
+    lab.refused("server start pbx1", 3, "palisade site failback offsite pbx1");
     lab.register_at(ADDRESS);
     come_back(&lab);
 }
@@ -106,6 +106,6 @@ fn come_back(lab: &Lab) {
     wait_until("the next copy is accepted", || lab.attempt(Host1, "replication run geo").0 == 0);
     let copy = lab.rows("tasks").into_iter().find(|task| task["site"] == "offsite").unwrap();
     assert_eq!(copy["sync"], "incremental", "{copy}");
-    lab.run("vps rollback pbx1 left-behind-1");
+    lab.run("server rollback pbx1 left-behind-1");
     assert_eq!(lab.shell_at(Host1, "pbx1", "cat /mark"), "not copied\n");
 }

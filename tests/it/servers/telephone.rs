@@ -114,10 +114,10 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
             let mut customer = Customer::arrive();
             replicate(&lab, &mut customer);
             let backup = back_up(&lab, &mut customer);
-            relocate(&lab, &mut customer, "vps move pbx --to host3 --now", "full");
+            relocate(&lab, &mut customer, "server move pbx --to host3 --now", "full");
             take_over(&lab, &mut customer);
-            relocate(&lab, &mut customer, "vps failback pbx --now", "incremental");
-            act(&lab, "vps delete pbx");
+            relocate(&lab, &mut customer, "server failback pbx --now", "incremental");
+            act(&lab, "server remove pbx");
             act(&lab, "backup restore pbx");
             customer.continues_from(backup);
         });
@@ -128,7 +128,7 @@ fn create(lab: &Lab, store: &Store) {
     let how = if store.is_machine { "--engine qemu --allow-emulation" } else { "--root-password-stdin" };
     let grace = (120 * patience()).min(600);
     let mut command =
-        lab.command(Host1, &format!("vps create pbx --address {PBX} --memory 512M --grace {grace} {how}"));
+        lab.command(Host1, &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {how}"));
     command.arg("--image").arg(store.image());
     let (password, mut typed) = std::io::pipe().unwrap();
     typed.write_all(b"Vb7-kq2-Lm9x\n").unwrap();
@@ -161,7 +161,7 @@ fn copy(lab: &Lab, line: &str) -> Value {
 
 fn replicate(lab: &Lab, customer: &mut Customer) {
     // Paused, so that no slot falls into the test.
-    lab.run("replication add offsite --to host2 --every 24h --vps pbx --no-measure");
+    lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
     lab.run("replication pause offsite");
     for sync in ["full", "incremental", "incremental", "incremental", "incremental"] {
         assert_eq!(copy(lab, "replication run offsite")["sync"], sync);
@@ -172,7 +172,7 @@ fn replicate(lab: &Lab, customer: &mut Customer) {
 /// The dataset is beside the replicas, so that the third host stays without a copy.
 fn back_up(lab: &Lab, customer: &mut Customer) -> Point {
     lab.run("backup dataset add vault --host host2 --keep-last 1");
-    lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
+    lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
     lab.run("backup job pause nightly");
     copy(lab, "backup job run nightly");
     customer.has_noticed_nothing();
@@ -197,8 +197,8 @@ fn relocate(lab: &Lab, customer: &mut Customer, line: &str, sync: &str) {
 
 fn take_over(lab: &Lab, customer: &mut Customer) {
     let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
-    let newest = lab.rows("vps points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
-    act(lab, &format!("vps takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));
+    let newest = lab.rows("server points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
+    act(lab, &format!("server takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));
     customer.continues_from(point);
     assert_eq!(lab.vps("pbx")["host"]["name"], "host2");
 }

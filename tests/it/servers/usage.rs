@@ -104,7 +104,7 @@ fn work(lab: &Lab, month: Month, minutes: u32) {
         "{compute}; sleep {}; head -c 3000000 /dev/zero | nc {office} {port} >/dev/null",
         60 * minutes
     );
-    output_of(lab.command(Host3, "vps exec pbx").args(["--", "sh", "-c", &script]));
+    output_of(lab.command(Host3, "server exec pbx").args(["--", "sh", "-c", &script]));
     echo.join().unwrap();
     wait_until("the work is counted", || before + 3e6 < billed(lab, month, "sent_bytes"));
     let counted = billed(lab, month, "running_hours");
@@ -139,14 +139,16 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     restart_ahead(&mut lab, &Place::HOSTS, ahead);
     wait_until("the hosts are back", || lab.cluster.is_whole());
     lab.add_pools("1G");
-    lab.run("partition add acme");
-    lab.run("vps create pbx --partition acme --host host2 --network LAN --template registrar --grace 1 --no-start");
+    lab.run("customer add acme");
+    lab.run(
+        "server add pbx --customer acme --host host2 --network LAN --template registrar --grace 1 --no-start",
+    );
     let (id, (watching, ended)) = (lab.vps("pbx")["id"].as_str().unwrap().to_owned(), mpsc::channel());
     let kernel = thread::spawn(move || watch(&id, &ended));
-    lab.run("vps start pbx");
+    lab.run("server start pbx");
     work(&lab, month, minutes);
 
-    lab.run("vps move pbx --to host1 --now");
+    lab.run("server move pbx --to host1 --now");
     lab.wait_until_it_is_safe("pbx");
     work(&lab, month, minutes);
     lab.cut_power(Host1);
@@ -155,7 +157,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     work(&lab, month, minutes);
     let has_run = |month| usage(&lab, month)["servers"][0]["running_hours"].as_f64() > Some(0.0);
     wait_for(2 + minutes, "the new month has begun", || has_run(month.next()));
-    lab.run_at(Host3, "vps stop pbx");
+    lab.run_at(Host3, "server stop pbx");
     drop(watching);
 
     // The first host stays dead, so another one records its last day after ten minutes.

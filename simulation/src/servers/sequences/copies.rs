@@ -96,13 +96,13 @@ impl World {
             true => ComputeCommand::Drill(point.vps, point.place.host),
             false => ComputeCommand::Check(point.id),
         };
-        self.ask(Side::Source, &format!("vps drill {}", describe(&point)), command).ok()
+        self.ask(Side::Source, &format!("server drill {}", describe(&point)), command).ok()
     }
 
     pub(super) fn remove_point(&mut self, choice: &mut Choice) -> Option<()> {
         let point = choice.point(self, Side::Source, |_| true)?;
         let (line, data) =
-            (format!("vps points --remove {}", describe(&point)), self.contents(Side::Source, &point));
+            (format!("server points --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
         self.give_up(data.as_slice(), None);
         self.excuse_moves(Some(point.vps), Excuse::CopiesChanged);

@@ -171,12 +171,12 @@ impl World {
 
     pub(super) fn drain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self.busy_host(choice)?;
-        self.ask(Side::Source, &format!("cluster drain h{host}"), ComputeCommand::Drain(host, 10)).ok()
+        self.ask(Side::Source, &format!("host drain h{host}"), ComputeCommand::Drain(host, 10)).ok()
     }
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| self.source.state().is_draining(host))?;
-        self.ask(Side::Source, &format!("cluster undrain h{host}"), ComputeCommand::Undrain(host, 10)).ok()
+        self.ask(Side::Source, &format!("host undrain h{host}"), ComputeCommand::Undrain(host, 10)).ok()
     }
 
     pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {
@@ -194,8 +194,7 @@ impl World {
         let (before, question) =
             (self.source.state().clone(), question_for_removal(self.source.state(), host));
         let named = self.named_by(&question, host);
-        self.submit(Side::Source, &format!("cluster remove h{host}"), CommandBody::RemoveHost { host })
-            .ok()?;
+        self.submit(Side::Source, &format!("host remove h{host}"), CommandBody::RemoveHost { host }).ok()?;
         self.fault_at = self.now;
         self.give_up(&named, None);
         self.excuse_moves(None, Excuse::HostRemoved);

@@ -112,7 +112,7 @@ pub(super) fn restore(
         ),
         Some(1) => {
             let new = NewRestore { partition: Some(partition.clone()), ..new };
-            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --partition {partition}"))
+            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --customer {partition}"))
         }
         _ => (
             ComputeCommand::Restore { point: new.point, name: new.name, card: new.card, with_trunks },

@@ -71,7 +71,7 @@ impl World {
             choice.server(self, Side::Source, |vps| self.source.state().forwards_of(vps.id).is_none())?;
         let ports = PortRange::single(5_060 + u16::from(choice.prng.bytes::<1>()[0] % 16));
         let forward = Forward { protocol: Protocol::Udp, ports, to_port: 5_060 };
-        let line = format!("vps forward add {} {forward} --to-port 5060 --at {PUBLIC}", vps.profile.name);
+        let line = format!("server forward add {} {forward} --to-port 5060 --at {PUBLIC}", vps.profile.name);
         self.ask(
             Side::Source,
             &line,
@@ -87,7 +87,7 @@ impl World {
             .server(self, Side::Source, |vps| vps.forwards().or(vps.lost.forwards.as_ref()).is_some())?;
         let at = choice.chance(300).then_some(PUBLIC);
         let line = format!(
-            "vps forward move {}{}",
+            "server forward move {}{}",
             vps.profile.name,
             at.map(|at| format!(" --at {at}")).unwrap_or_default()
         );
@@ -102,7 +102,7 @@ impl World {
         let port = choice.among(CLOSABLE.first..=CLOSABLE.last, |port| *port)?;
         let change =
             PortsChange { close: vec![(Protocol::Tcp, PortRange::single(port))], ..PortsChange::default() };
-        let line = format!("vps ports {} --close {port}/tcp --confirm", vps.profile.name);
+        let line = format!("server ports {} --close {port}/tcp --confirm", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Routing(RoutingCommand::ChangePorts(vps.id, change)))
             .ok()?;
         self.note_closed_port((Side::Source, vps.id), port);
@@ -112,7 +112,7 @@ impl World {
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
         let (vps, own) = choice.among(self.source.state().forwards(), |(vps, _)| vps.profile.name.clone())?;
         let forward = *own.outside.forwards.first()?;
-        let line = format!("vps forward remove {} {forward}", vps.profile.name);
+        let line = format!("server forward remove {} {forward}", vps.profile.name);
         let (id, remove) = (vps.id, RoutingCommand::RemoveForward(vps.id, forward.protocol, forward.ports));
         self.ask(Side::Source, &line, ComputeCommand::Routing(remove)).ok()?;
         self.note_forwards(id);

@@ -90,7 +90,8 @@ impl World {
 
     fn fetch_back(&mut self, vps: &Vps) {
         let name = &vps.profile.name;
-        let Err(advice) = self.ask(Side::Source, &format!("vps start {name}"), ComputeCommand::Start(vps.id))
+        let Err(advice) =
+            self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(vps.id))
         else {
             return;
         };
@@ -114,9 +115,9 @@ impl World {
                 self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
             };
             let point = self.source.state().points_of(vps.id).iter().rfind(is_usable)?.id;
-            drop(self.ask(Side::Source, &format!("vps rollback {name}"), ComputeCommand::Rollback(point)));
+            drop(self.ask(Side::Source, &format!("server rollback {name}"), ComputeCommand::Rollback(point)));
         }
-        if self.ask(Side::Source, &format!("vps start {name}"), ComputeCommand::Start(vps.id)).is_ok() {
+        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(vps.id)).is_ok() {
             self.wish(server, Wish::On);
         }
         Some(())
@@ -135,7 +136,7 @@ impl World {
             if self.source.state().is_draining(host) {
                 drop(self.ask(
                     Side::Source,
-                    &format!("cluster undrain h{host}"),
+                    &format!("host undrain h{host}"),
                     ComputeCommand::Undrain(host, 0),
                 ));
             }

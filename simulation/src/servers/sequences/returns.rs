@@ -79,7 +79,7 @@ impl World {
             let forward =
                 Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
             let (line, add) = (
-                format!("vps forward add {} --at {old}", vps.profile.name),
+                format!("server forward add {} --at {old}", vps.profile.name),
                 RoutingCommand::AddForward(vps.id, forward, Some(old)),
             );
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
@@ -125,7 +125,7 @@ impl World {
             .cloned();
         self.ask(
             Side::Source,
-            &format!("vps undelete {} --as {name}", then.name),
+            &format!("server undelete {} --as {name}", then.name),
             ComputeCommand::Undelete(id, new),
         )
         .ok()?;
@@ -143,7 +143,7 @@ impl World {
         let kept = choice.among(self.source.state().kept_servers(), |kept| kept.vps.profile.name.clone());
         let vps =
             kept.map(|kept| kept.vps.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
-        let (server, line) = ((Side::Source, vps.id), format!("vps delete {} --purge", vps.profile.name));
+        let (server, line) = ((Side::Source, vps.id), format!("server remove {} --purge", vps.profile.name));
         self.ask(Side::Source, &line, ComputeCommand::Purge(vps.id)).ok()?;
         // The site has heard of an earlier deletion already.
         if self.is_deleted(server) {

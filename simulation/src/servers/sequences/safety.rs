@@ -30,7 +30,7 @@ impl World {
     pub(super) fn set_safety(&mut self, choice: &mut Choice) -> Option<()> {
         let vps = choice.server(self, Side::Source, |_| true)?;
         let option = users::safety(&mut choice.prng, self.source.state())?;
-        let line = format!("vps set {} {option:?}", vps.profile.name);
+        let line = format!("server set {} {option:?}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
             .ok()?;
         self.excuse_moves(Some(vps.id), Excuse::CopiesChanged);
@@ -54,10 +54,10 @@ impl World {
     pub(super) fn copy_now(&mut self, choice: &mut Choice) -> Option<()> {
         let vps = choice.server(self, Side::Source, |_| true)?;
         let (verb, command) = match choice.chance(600) {
-            true => ("replicate", ComputeCommand::Replicate(vps.id)),
+            true => ("copy", ComputeCommand::Replicate(vps.id)),
             false => ("backup", ComputeCommand::BackUp(vps.id)),
         };
-        self.ask(Side::Source, &format!("vps {verb} {}", vps.profile.name), command).ok()
+        self.ask(Side::Source, &format!("server {verb} {}", vps.profile.name), command).ok()
     }
 
     /// A server gets so much data that a full copy of it takes minutes.
@@ -104,7 +104,7 @@ impl World {
     pub(super) fn balance(&mut self, _: &mut Choice) -> Option<()> {
         let moves = self.source.state().balance().into_iter().map(|(vps, to, _)| (vps.id, to));
         for (id, to) in Vec::from_iter(moves) {
-            let line = format!("cluster balance: {} to h{to}", self.name((Side::Source, id)));
+            let line = format!("host balance: {} to h{to}", self.name((Side::Source, id)));
             drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), 20)));
         }
         Some(())

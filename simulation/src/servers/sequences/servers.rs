@@ -79,7 +79,7 @@ impl World {
         let host = Some(host).filter(|_| !choice.chance(250));
         let address = card.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
-            "vps create {name} --host {} --partition {partition}{address}{}{}",
+            "server add {name} --host {} --customer {partition}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
             option("engine qemu", new.engine.is_some()),
             option("pool shared", pool.is_some())
@@ -94,7 +94,7 @@ impl World {
     pub(super) fn clone_server(&mut self, choice: &mut Choice) -> Option<()> {
         let ((side, vps), with_trunks) = (choice.any_server(self)?, choice.chance(150));
         let name = self.free_name(side, choice)?;
-        let line = format!("vps clone {} {name}{}", vps.profile.name, option("with-trunks", with_trunks));
+        let line = format!("server clone {} {name}{}", vps.profile.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::clone(vps.id, name.clone(), with_trunks))?;
         self.note_clone(server, (side, vps.id), with_trunks);
         self.note_ports_of_copy(server, &vps.profile, Some((side, vps.id)));
@@ -139,7 +139,7 @@ impl World {
         let data = self.volume((side, vps.id), vps.place.host)?;
         self.ask(
             side,
-            &format!("vps export {}", vps.profile.name),
+            &format!("server export {}", vps.profile.name),
             ComputeCommand::Enter(vps.id, GuestAccess::Export(None)),
         )
         .ok()?;
@@ -155,7 +155,7 @@ impl World {
         let new =
             Newcomer { spec: spec.clone(), name: Some(name.clone()), partition: None, card, is_on: true };
         let line =
-            format!("vps import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
+            format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;
         let place = self.vps(server)?.place.clone();
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
@@ -177,7 +177,7 @@ impl World {
         };
         self.ask(
             side,
-            &format!("vps set {} {line}", vps.profile.name),
+            &format!("server set {} {line}", vps.profile.name),
             ComputeCommand::Change(vps.id, change, Vec::new()),
         )
         .ok()?;
@@ -190,7 +190,7 @@ impl World {
         let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
         let one = if choice.chance(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
         let allowed = AllowedAddresses(Vec::from_iter(Some(one).filter(|_| choice.chance(850))));
-        let line = format!("vps set {} --allow-address '{allowed}'", vps.profile.name);
+        let line = format!("server set {} --allow-address '{allowed}'", vps.profile.name);
         let options = vec![VpsOption::AllowedAddresses(allowed)];
         self.ask(side, &line, ComputeCommand::Change(vps.id, VpsChange::default(), options)).ok()?;
         self.note_sharing((side, vps.id), one);
@@ -208,7 +208,7 @@ impl World {
             }
             _ => (format!("add {new}"), ComputeCommand::AddAddress(vps.id, card)),
         };
-        self.ask(side, &format!("vps address {} {line}", vps.profile.name), command).ok()?;
+        self.ask(side, &format!("server address {} {line}", vps.profile.name), command).ok()?;
         self.note_change((side, vps.id));
         Some(())
     }
@@ -231,7 +231,7 @@ impl World {
         } else {
             "off"
         };
-        let line = format!("vps set {} --trunks {choice}", vps.profile.name);
+        let line = format!("server set {} --trunks {choice}", vps.profile.name);
         self.note_restriction((side, vps.id), false);
         self.ask(
             side,
@@ -248,14 +248,15 @@ impl World {
     pub(super) fn start(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
         let vps = choice.server(self, side, |vps| !vps.is_on)?;
-        self.ask(side, &format!("vps start {}", vps.profile.name), ComputeCommand::Start(vps.id)).ok()?;
+        self.ask(side, &format!("server start {}", vps.profile.name), ComputeCommand::Start(vps.id)).ok()?;
         self.wish((side, vps.id), Wish::On);
         Some(())
     }
 
     pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, vps) = choice.any_server(self)?;
-        self.ask(side, &format!("vps stop {}", vps.profile.name), ComputeCommand::Stop(vps.id, None)).ok()?;
+        self.ask(side, &format!("server stop {}", vps.profile.name), ComputeCommand::Stop(vps.id, None))
+            .ok()?;
         // The stop of a server that something else has stopped says nothing about later.
         let is_taken_over = self.state(side).takeover_of(&vps).is_some();
         if vps.is_on || is_taken_over {
@@ -266,7 +267,8 @@ impl World {
 
     pub(super) fn restart(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, vps) = choice.any_server(self)?;
-        self.ask(side, &format!("vps restart {}", vps.profile.name), ComputeCommand::Restart(vps.id)).ok()?;
+        self.ask(side, &format!("server restart {}", vps.profile.name), ComputeCommand::Restart(vps.id))
+            .ok()?;
         self.wish((side, vps.id), Wish::On);
         Some(())
     }
@@ -277,7 +279,7 @@ impl World {
             *choice.prng.pick(&[IdleWork::Move(Some(host)), IdleWork::Restart, IdleWork::Stop(None)])?;
         self.ask(
             side,
-            &format!("vps {work:?} {} --when-idle", vps.profile.name),
+            &format!("server {work:?} {} --when-idle", vps.profile.name),
             ComputeCommand::WhenIdle(vps.id, work, 20),
         )
         .ok()?;
@@ -304,7 +306,7 @@ impl World {
         if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
             free.iter().for_each(|id| self.wish((side, *id), Wish::Unknown));
         }
-        let line = format!("vps stop {}", one.profile.name);
+        let line = format!("server stop {}", one.profile.name);
         if choice.chance(500)
             && free.contains(&one.id)
             && self.ask(side, &line, ComputeCommand::Stop(one.id, None)).is_ok()
@@ -320,7 +322,7 @@ impl World {
     pub(super) fn update(&mut self, choice: &mut Choice) -> Option<()> {
         let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
         let (line, servers) = (
-            format!("vps update --all -- {program}"),
+            format!("server update --all -- {program}"),
             self.source.state().servers().map(|vps| vps.id).collect(),
         );
         let words = Sealed { key: Default::default(), bytes: Vec::new() };
@@ -342,7 +344,11 @@ impl World {
     }
 
     pub(super) fn delete_server(&mut self, server: Server) -> Result<(), String> {
-        self.ask(server.0, &format!("vps delete {}", self.name(server)), ComputeCommand::Delete(server.1))?;
+        self.ask(
+            server.0,
+            &format!("server remove {}", self.name(server)),
+            ComputeCommand::Delete(server.1),
+        )?;
         self.note_deletion(server);
         Ok(())
     }
@@ -351,14 +357,18 @@ impl World {
         let vps = choice.server(self, Side::Source, |_| true)?;
         let to = choice.host(self, |host| host != vps.place.host).filter(|_| choice.chance(800));
         let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
-        self.ask(Side::Source, &format!("vps {line} {}", vps.profile.name), ComputeCommand::Move(vps.id, to))
-            .ok()
+        self.ask(
+            Side::Source,
+            &format!("server {line} {}", vps.profile.name),
+            ComputeCommand::Move(vps.id, to),
+        )
+        .ok()
     }
 
     pub(super) fn move_live(&mut self, choice: &mut Choice) -> Option<()> {
         let vps = choice.server(self, Side::Source, |vps| vps.profile.engine == EngineKind::Qemu)?;
         let to = choice.host(self, |host| host != vps.place.host)?;
-        let line = format!("vps move --live --to h{to} {}", vps.profile.name);
+        let line = format!("server move --live --to h{to} {}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::MoveLive(vps.id, to)).ok()
     }
 
@@ -386,7 +396,7 @@ impl World {
     ) -> Result<(), String> {
         let (server, options) =
             ((Side::Source, vps), option("point", point.is_some()) + &option("force", is_forced));
-        let line = format!("vps takeover {} --to h{to}{options}", self.name(server));
+        let line = format!("server takeover {} --to h{to}{options}", self.name(server));
         let command = ComputeCommand::Takeover { vps, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
         if self.wish_of(server) != Wish::On || self.is_suspended(server) {
@@ -399,7 +409,7 @@ impl World {
         let ((side, vps), label) = (choice.any_server(self)?, format!("s{}", choice.prng.below(3)));
         self.ask(
             side,
-            &format!("vps snapshot {} {label}", vps.profile.name),
+            &format!("server snapshot {} {label}", vps.profile.name),
             ComputeCommand::Snapshot(vps.id, label),
         )
         .ok()
@@ -410,7 +420,7 @@ impl World {
             choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
         let SnapshotPurpose::Labelled(label) = point.keeper.clone() else { return None };
         let (line, data) =
-            (format!("vps snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
+            (format!("server snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.vps, label)).ok()?;
         self.give_up(data.as_slice(), None);
         Some(())
@@ -419,7 +429,7 @@ impl World {
     pub(super) fn roll_back(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
         let point = choice.point(self, side, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
-        self.ask(side, &format!("vps rollback {}", describe(&point)), ComputeCommand::Rollback(point.id))
+        self.ask(side, &format!("server rollback {}", describe(&point)), ComputeCommand::Rollback(point.id))
             .ok()?;
         self.give_up_left_behind(side, &point);
         Some(())
@@ -431,7 +441,7 @@ impl World {
         let access = GuestAccess::Download { path: "/".to_owned(), point: Some(point.id) };
         self.ask(
             Side::Source,
-            &format!("vps cp --from {}", describe(&point)),
+            &format!("server cp --from {}", describe(&point)),
             ComputeCommand::Enter(point.vps, access),
         )
         .ok()?;
@@ -475,7 +485,7 @@ impl World {
     ) -> Option<()> {
         self.ask(
             Side::Source,
-            &format!("partition {line} {name}"),
+            &format!("customer {line} {name}"),
             ComputeCommand::Partition(name.to_owned(), command),
         )
         .ok()

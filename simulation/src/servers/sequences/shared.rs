@@ -43,7 +43,7 @@ impl World {
             pool.name != vps.place.pool && Some(pool.kind.inner(vps.profile.engine)) == state.store_of(&vps)
         });
         let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
-        let line = format!("vps move {} --to h{host} --pool {pool}", vps.profile.name);
+        let line = format!("server move {} --to h{host} --pool {pool}", vps.profile.name);
         let deadline = choice.chance(100).then_some(20);
         self.ask(Side::Source, &line, ComputeCommand::MoveToPool(vps.id, PoolRef { host, pool }, deadline))
             .ok()

@@ -88,7 +88,7 @@ impl World {
 
     pub(super) fn add_customer(&mut self, name: &str) {
         let body = CommandBody::account(PartitionCreated { partition: name.to_owned() });
-        drop(self.submit(Side::Source, &format!("partition add {name}"), body));
+        drop(self.submit(Side::Source, &format!("customer add {name}"), body));
     }
 
     pub(super) const fn cluster(&self, side: Side) -> &Cluster {

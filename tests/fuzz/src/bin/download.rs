@@ -1,4 +1,4 @@
-//! The archive of `vps cp` out of a server.
+//! The archive of `server cp` out of a server.
 
 #![no_main]
 

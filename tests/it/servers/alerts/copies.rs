@@ -22,10 +22,10 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     site.lab.without_default_copies(
         "The alerts are about a job with a fixed target, and a server that it leaves out.",
     );
-    site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    site.run("server add pbx1 --template registrar --grace 1 --address 10.77.0.20");
     site.lab.register_at("10.77.0.20");
     site.run("backup dataset add vault --keep-last 1 --check");
-    site.run("backup job add nightly --dataset vault --vps pbx1");
+    site.run("backup job add nightly --dataset vault --servers pbx1");
     site.run("backup job run nightly");
     let program = site.lab.file("pbx1", "etc/services.d/registrar");
     let good = fs::read(&program).unwrap();
@@ -36,14 +36,14 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     site.run("backup job run nightly");
     site.ends(&[("check-failed", "pbx1")]);
 
-    site.run("vps create pbx2 --host host2 --grace 1");
-    site.run("replication add offsite --to host1 --every 24h --vps pbx2 --no-measure");
+    site.run("server add pbx2 --host host2 --grace 1");
+    site.run("replication add offsite --to host1 --every 24h --servers pbx2 --no-measure");
     site.run("replication run offsite");
     // The server moves to the job's target, and the only other host takes no copy.
-    site.run("cluster drain host2 --deadline 1s");
+    site.run("host drain host2 --deadline 1s");
     let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
     site.tells_of(&missing);
-    site.run("cluster undrain host2 --deadline 1s");
+    site.run("host undrain host2 --deadline 1s");
     site.ends(&missing);
 }
 
@@ -52,8 +52,8 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     let Some(site) = Site::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
     site.lab.without_default_copies("The alerts are about a job whose cycle the test changes.");
-    site.run("vps create pbx1 --grace 1");
-    site.run("replication add offsite --to host2 --every 24h --vps pbx1 --no-measure");
+    site.run("server add pbx1 --grace 1");
+    site.run("replication add offsite --to host2 --every 24h --servers pbx1 --no-measure");
     site.run("replication run offsite");
 
     site.fill_pool(Host2);

@@ -21,9 +21,9 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     site.lab.add_pools("1G");
     for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
         site.run(&format!(
-            "vps create {name} --host host2 --template registrar --check sip --grace 1 --failover {failover}"
+            "server add {name} --host host2 --template registrar --check sip --grace 1 --failover {failover}"
         ));
-        site.run(&format!("replication add {name} --to host1 --every 24h --vps {name} --no-measure"));
+        site.run(&format!("replication add {name} --to host1 --every 24h --servers {name} --no-measure"));
     }
     site.run("replication run auto");
     site.run("replication run manual");
@@ -59,7 +59,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     wait_until("a mail says that it is back", || site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1);
     assert!(site.lab.shut_down(Host2));
     site.lab.refused(
-        "vps takeover --all-of host2 --force --i-know-the-source-is-off",
+        "server takeover --all-of host2 --force --i-know-the-source-is-off",
         1,
         "held is left out: no other host has a recovery point",
     );
@@ -70,24 +70,24 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     site.lab.revive(Host2);
     site.ends(&dead);
     site.wait_until_it_runs_on("held", "host2");
-    let said = site.run("vps failback --all-of host2 --when-idle --deadline 1m");
+    let said = site.run("server failback --all-of host2 --when-idle --deadline 1m");
     assert!(said.contains("auto runs on host2") && said.contains("manual runs on host2"), "{said}");
 }
 
 #[test]
 fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
     let Some(mut site) = Site::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
-    site.run("vps create pbx1 --host host2 --template registrar --check sip --grace 1");
+    site.run("server add pbx1 --host host2 --template registrar --check sip --grace 1");
     site.lab.kill_engine_service(Host1);
     wait_until("the log has the engine service as down", || {
         site.run("storage list").contains("host1 is not ready")
     });
-    site.lab.refused("cluster drain host2 --deadline 1m", 1, "pbx1 has not moved: no other host has");
+    site.lab.refused("host drain host2 --deadline 1m", 1, "pbx1 has not moved: no other host has");
     assert!(site.run("cluster status").contains("host2: drained"));
     let stuck = [("drain-stuck", "host2")];
     site.tells_of(&stuck);
     site.lab.start_engine_service(Host1, false);
     site.ends(&stuck);
     site.wait_until_it_runs_on("pbx1", "host1");
-    assert!(site.run("cluster undrain host2 --deadline 1m").contains("pbx1 has moved to host2"));
+    assert!(site.run("host undrain host2 --deadline 1m").contains("pbx1 has moved to host2"));
 }

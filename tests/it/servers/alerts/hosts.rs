@@ -15,8 +15,8 @@ use crate::wire_cluster::binary;
 fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
     site.lab.without_default_copies("The server must stay on its dead host.");
-    site.run("partition add acme");
-    site.run("vps create pbx1 --host host2 --partition acme --template registrar --check sip --grace 1");
+    site.run("customer add acme");
+    site.run("server add pbx1 --host host2 --customer acme --template registrar --check sip --grace 1");
     let engines = [("engines-down", "host2")];
     site.lab.kill_engine_service(Host2);
     site.tells_of(&engines);

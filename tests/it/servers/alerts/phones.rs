@@ -67,13 +67,13 @@ impl Site {
     /// Adds the servers `pbx` and `carrier`.
     pub(super) fn add_asterisk_with_trunk(&self, password: &str) {
         let trunk = TRUNK.replace("PASSWORD", password);
-        self.run("vps create carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
+        self.run("server add carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
         create_pbx(&self.lab);
         let modules =
             "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
         let files = format!("cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{trunk}' >>pjsip.conf");
         self.lab.inside("pbx", &files);
-        self.run("vps restart pbx");
+        self.run("server restart pbx");
     }
 }
 
@@ -88,7 +88,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     site.run(&format!("block {office} --confirm"));
     let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
     assert!(site.tells_of(&troubles)["text"].as_str().unwrap().contains("10.77.0.21 refuses it with 40"));
-    let phones = site.lab.rows("vps phones pbx");
+    let phones = site.lab.rows("server phones pbx");
     assert!(phones.iter().all(|phone| phone["blocked"] == true && phone["address"] == json!(office)));
     site.run(&format!("unblock {office}"));
     let mend = "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";

@@ -23,7 +23,7 @@ fn run_in_mounts_of(process: u32, script: &str) -> String {
 fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     let Some(site) = Site::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
     site.lab.without_default_copies("A copy at work would keep the pool from being mounted read-only.");
-    site.run("vps create pbx1 --grace 1");
+    site.run("server add pbx1 --grace 1");
     let (service, mount) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);
 
@@ -33,7 +33,7 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
     site.empty_pool(Host1);
     site.ends(&full);
 
-    site.run("vps stop pbx1");
+    site.run("server stop pbx1");
     in_service(&format!("mount -o remount,ro {mount}"));
     site.tells_of(&[("pool-read-only", "")]);
     in_service(&format!("mount -o remount,rw {mount}"));
@@ -94,13 +94,13 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
     fs::write(&disk, bytes).unwrap();
     site.shell(Host1, &format!("qemu-img convert -f raw -O qcow2 {disk} {disk}.qcow2"));
     let how = "--engine qemu --allow-emulation --memory 64M --grace 1 --no-start";
-    site.run(&format!("vps create vm --image {disk}.qcow2 {how}"));
+    site.run(&format!("server add vm --image {disk}.qcow2 {how}"));
     let others = site.lab.pool_named(Host1, "qcow2").join("others");
     site.shell(
         Host1,
         &format!("! dd if=/dev/zero of={0} bs=1M && ! dd if=/dev/zero bs=1k >>{0}", others.display()),
     );
-    site.lab.attempt(Host1, "vps start vm");
+    site.lab.attempt(Host1, "server start vm");
 
     let paused = [("server-paused", "vm")];
     assert_eq!(site.tells_of(&paused)["text"], "vm is paused, since its pool qcow2 is full");

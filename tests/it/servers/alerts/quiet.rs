@@ -20,10 +20,10 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     let Some(mut site) = Site::with_patience("honest_traffic_raises_no_alert", 300) else { return };
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
-    site.run("vps create pbx2 --template registrar --grace 1 --address 10.77.0.22");
+    site.run("server add pbx2 --template registrar --grace 1 --address 10.77.0.22");
     // A server without a backup rightly earns a notice after five minutes, unless it needs none.
     for name in ["pbx", "pbx2", "carrier"] {
-        site.run(&format!("vps set {name} --exclude-from-backup always"));
+        site.run(&format!("server set {name} --exclude-from-backup always"));
     }
     let (_, gaps) = site.lab.attempt(Host1, "readiness");
     assert!(!gaps.contains("not backed up"), "{gaps}");
@@ -43,12 +43,12 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
 /// Returns the number of its steps.
 fn round(site: &mut Site) -> usize {
     let steps: [&dyn Fn(&mut Site); 7] = [
-        &|site| drop(site.run("vps restart pbx --now")),
-        &|site| drop(site.run("vps move pbx2 --to host2")),
+        &|site| drop(site.run("server restart pbx --now")),
+        &|site| drop(site.run("server move pbx2 --to host2")),
         &|site| site.lab.cluster.restart_with(Host1, &[]),
-        &|site| ["vps stop pbx", "vps start pbx"].into_iter().for_each(|line| drop(site.run(line))),
+        &|site| ["server stop pbx", "server start pbx"].into_iter().for_each(|line| drop(site.run(line))),
         &|site| drop(site.lab.inside("pbx", "systemctl restart asterisk")),
-        &|site| drop(site.run("vps move pbx2 --to host1")),
+        &|site| drop(site.run("server move pbx2 --to host1")),
         &|site| {
             site.lab.kill_engine_service(Host2);
             site.lab.start_engine_service(Host2, false);

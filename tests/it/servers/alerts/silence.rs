@@ -14,13 +14,13 @@ const THAW: &str = "kill -CONT $(pidof palisade)";
 #[test]
 fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     let Some(site) = Site::with_pools("a_frozen_telephone_system_gives_one_mail", "1G") else { return };
-    site.run("vps create pbx1 --template registrar --grace 1 --address 10.77.0.20");
-    site.run("vps create pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
-    site.run("vps create web --grace 1");
+    site.run("server add pbx1 --template registrar --grace 1 --address 10.77.0.20");
+    site.run("server add pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
+    site.run("server add web --grace 1");
     site.lab.register_at("10.77.0.20");
     let is_asked = |name| site.lab.vps(name)["service"]["state"] == "answering";
     wait_for(DEADLINES, "both answer", || is_asked("pbx1") && is_asked("pbx2"));
-    site.run("vps restart pbx1");
+    site.run("server restart pbx1");
     site.wait_for_state("pbx1", "running");
 
     for name in ["pbx1", "pbx2"] {
@@ -48,15 +48,15 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
 #[test]
 fn a_restart_that_does_not_help_does_not_end_the_alert() {
     let Some(site) = Site::with_pools("a_restart_that_does_not_help", "1G") else { return };
-    site.run("vps create pbx1 --template registrar --grace 5 --check sip");
+    site.run("server add pbx1 --template registrar --grace 5 --check sip");
     site.wait_for_state("pbx1", "running");
     site.lab.inside("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
     let silent = ("server-silent", "pbx1");
     let alert = site.tells_of(&[silent]);
-    site.run("vps restart pbx1");
+    site.run("server restart pbx1");
     site.wait_for_state("pbx1", "not_answering");
     assert!(site.posted(silent, true).is_none() && site.mails_about(&alert, false) == 1);
-    site.run("vps stop pbx1");
+    site.run("server stop pbx1");
     site.ends(&[silent]);
 }
 
@@ -65,16 +65,16 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     let Some(site) = Site::with_pools("servers_that_end_fail_or_forge_addresses", "1G") else { return };
     site.shell(Host1, "ip link add br1 up type bridge");
     site.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
-    site.run("vps create unplugged --network VOICE --grace 1");
-    site.run("vps create forger --network LAN --grace 1");
-    site.run("vps create old --network LAN --grace 1 --address-filter observe");
-    site.run("vps create broken --network LAN --grace 1 --no-start");
+    site.run("server add unplugged --network VOICE --grace 1");
+    site.run("server add forger --network LAN --grace 1");
+    site.run("server add old --network LAN --grace 1 --address-filter observe");
+    site.run("server add broken --network LAN --grace 1 --no-start");
     let init = site.lab.file("broken", "sbin/init");
     let good = init.with_extension("good");
     fs::rename(&init, &good).unwrap();
     fs::write(&init, "#!/bin/sh\nsleep 1; echo 'set DB_PASSWORD' >&2; exit 7\n").unwrap();
     fs::set_permissions(&init, fs::Permissions::from_mode(0o755)).unwrap();
-    site.lab.attempt(Host1, "vps start broken");
+    site.lab.attempt(Host1, "server start broken");
     site.shell(Host1, "ip link delete br1");
     let forge = "ip address add 10.77.0.90/32 dev eth0; arping -q -U -c 1 -I eth0 -s 10.77.0.90 10.77.0.90";
     site.lab.inside("forger", forge);
@@ -90,12 +90,12 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     assert!(broken["state"] == "keeps_ending" && Some(2) <= broken["endings"]["count"].as_u64(), "{broken}");
     assert!(broken["endings"]["last_output"].to_string().contains("set DB_PASSWORD"), "{broken}");
 
-    site.run("vps stop broken");
+    site.run("server stop broken");
     fs::rename(&good, &init).unwrap();
-    site.run("vps start broken");
+    site.run("server start broken");
     site.shell(Host1, "ip link add br1 up type bridge");
-    site.run("vps set forger --allow-address 10.77.0.90");
-    site.run("vps set old --address-filter on");
+    site.run("server set forger --allow-address 10.77.0.90");
+    site.run("server set old --address-filter on");
     site.ends(&all);
     assert_eq!(site.kinds_about("broken"), ["server-keeps-ending"]);
 }

@@ -45,7 +45,7 @@ impl Lab {
 fn damage_is_told_or_healed_and_the_next_backup_restores() {
     let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else { return };
     let repository = lab.cluster.data(Host1).with_file_name("repository");
-    lab.run("vps create pbx1 --host host1 --template busybox --grace 1");
+    lab.run("server add pbx1 --host host1 --template busybox --grace 1");
     lab.shell_at(Host1, "pbx1", "head -c 2000000 /dev/urandom >/greeting");
     let password = lab.add_repository(&format!("{} --keep-last 1", repository.display()));
     lab.run("backup job run nightly");
@@ -77,7 +77,7 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
         lab.run("backup job run nightly");
         lab.run("backup restore pbx1 --as again --isolated");
         assert_eq!(lab.shell_at(Host1, "again", sums), written);
-        lab.run("vps delete again --yes");
+        lab.run("server remove again --yes");
         wait_for(3, "the repository has healed", || !lab.has_failing_repository());
         lab.settle();
         let mut restic = Command::new("restic");

@@ -64,7 +64,7 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
     let Some(mut lab) = Lab::bare_with(test, OWN_SERVERS) else { return };
     lab.add_pools("1G");
     let server = RestServer::start(&lab, "writer");
-    lab.run("vps create pbx1 --host host1 --template registrar --grace 1");
+    lab.run("server add pbx1 --host host1 --template registrar --grace 1");
     lab.add_repository(&format!("{} --keep-last 1", server.options));
     for mark in ["one", "two", "three"] {
         lab.shell_at(Host1, "pbx1", &format!("echo {mark} >/mark"));
@@ -72,7 +72,7 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
     }
     assert!(lab.when_repository_is_free("backup dataset check cloud"));
     let mark = |backup: serde_json::Value| {
-        lab.run(&format!("vps cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap()))
+        lab.run(&format!("server cp pbx1:/mark - --from {}", backup["id"].as_str().unwrap()))
     };
     assert_eq!(String::from_iter(lab.rows("backup list").into_iter().map(mark)), "three\ntwo\none\n");
     assert_eq!(fs::read_dir(server.folder.join("index")).unwrap().count(), 3, "no pruning has added files");

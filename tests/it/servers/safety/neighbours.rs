@@ -43,7 +43,7 @@ struct Guest {
 
 impl Guest {
     fn create(lab: &Lab, name: &str, partition: &str, place: Place) -> Self {
-        lab.run(&format!("vps create {name} --partition {partition} --on {place} --memory 64M --grace 1"));
+        lab.run(&format!("server add {name} --customer {partition} --on {place} --memory 64M --grace 1"));
         let vps = lab.vps(name);
         let folder = lab.cluster.data(place).with_file_name("data-engines/servers");
         let monitor = fs::read_to_string(folder.join(vps["id"].as_str().unwrap()).join("pid")).unwrap();
@@ -89,8 +89,8 @@ impl Drop for Registrar {
 #[test]
 fn a_server_that_guesses_is_dropped_at_other_partitions_and_keeps_its_phones_and_its_own() {
     let Some(lab) = Lab::start("a_server_that_guesses_is_dropped_at_other_partitions") else { return };
-    lab.run("partition add alpha");
-    lab.run("partition add bravo");
+    lab.run("customer add alpha");
+    lab.run("customer add bravo");
     let hacked = Guest::create(&lab, "hacked", "alpha", Host1);
     let [own, victim, other] = [("own", "alpha"), ("victim", "bravo"), ("other", "bravo")]
         .map(|(name, partition)| Guest::create(&lab, name, partition, Host2));

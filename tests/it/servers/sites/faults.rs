@@ -170,7 +170,7 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
         return;
     };
     lab.cluster.network.shape(ELSEWHERE, 20).unwrap();
-    let added = lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --vps pbx1");
+    let added = lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --servers pbx1");
     assert!(added.contains("less than the 25 Mbps"), "{added}");
     let run = lab.run("replication run geo");
     assert!(run.contains("Replication transfer rate low."), "{run}");

@@ -46,7 +46,7 @@ fn lab_for_machines(test: &str) -> Option<Lab> {
 fn create(lab: &Lab, image: &str, more: &str) {
     let image = Path::new(TOOLS).join(image).canonicalize().expect("`scripts/setup.sh hosting` builds it");
     let machine = "--engine qemu --allow-emulation --grace 300 --host host1";
-    lab.run(&format!("vps create pbx {machine} --address {PBX} --image {} {more}", image.display()));
+    lab.run(&format!("server add pbx {machine} --address {PBX} --image {} {more}", image.display()));
 }
 
 fn in_office(lab: &Lab, work: impl FnOnce() + Send) {
@@ -88,18 +88,18 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
             "-oUserKnownHostsFile=/dev/null",
         ]);
         assert_eq!(output_of(ssh.arg("-i").arg(&key).arg(format!("root@{PBX}")).arg("hostname")), "pbx\n");
-        println!("paused for {} ms", act(&lab, "vps move pbx --to host3 --live")[0]["pause_ms"]);
+        println!("paused for {} ms", act(&lab, "server move pbx --to host3 --live")[0]["pause_ms"]);
         customer.has_noticed_nothing();
 
-        lab.run("replication add offsite --to host2 --every 24h --vps pbx --no-measure");
+        lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
         lab.run("replication pause offsite");
         lab.run("backup dataset add vault --host host3 --keep-last 1");
-        lab.run("backup job add nightly --dataset vault --every 24h --vps pbx");
+        lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
         lab.run("backup job pause nightly");
         assert_eq!(copy(&lab, "replication run offsite")["sync"], "full");
         let backup = customer.works_during(|| drop(act(&lab, "backup job run nightly")));
         take_over(&lab, &mut customer);
-        act(&lab, "vps delete pbx");
+        act(&lab, "server remove pbx");
         act(&lab, "backup restore pbx");
         customer.continues_from(backup);
     });
@@ -214,7 +214,7 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
         let [mut own, mut theirs] = [Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
             let (call, line) =
-                (Call::to_the_echo(100), format!("vps move pbx --to host{} --live", 2 - round % 2));
+                (Call::to_the_echo(100), format!("server move pbx --to host{} --live", 2 - round % 2));
             own.push(call.longest_gap_during(|| drop(lab.run(&line))));
             call.hang_up();
             lab.settle();

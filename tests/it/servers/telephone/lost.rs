@@ -45,7 +45,7 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
         |lab, customer| {
             lab.run_at(ELSEWHERE, &format!("storage init {}", Store::chosen().pool));
             lab.pair("");
-            lab.run("replication add geo --to-site offsite --every 24h --vps pbx --no-measure");
+            lab.run("replication add geo --to-site offsite --every 24h --servers pbx --no-measure");
             lab.run("replication pause geo");
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");
             lab.lose_disks(&Place::HOSTS);
@@ -65,7 +65,7 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
             lab.without_default_copies(
                 "The test must know which rows the newest copy holds, so no round may make another.",
             );
-            lab.run("replication add geo --to host2 --every 24h --vps pbx --no-measure");
+            lab.run("replication add geo --to host2 --every 24h --servers pbx --no-measure");
             lab.run("replication pause geo");
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");
             let file = lab.rescue_pool(Host2, "btrfs");

@@ -38,7 +38,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     lab.run(&format!("network add LAN 10.77.0.0/24 --bridge br0{vlan}"));
     lab.run(&format!("network add LAN6 fd77::/64 --bridge br0{vlan}"));
     create(&lab, &store);
-    lab.run(&format!("vps address add pbx --address {PBX_IPV6}"));
+    lab.run(&format!("server address add pbx --address {PBX_IPV6}"));
     let scratch = Scratch::new("neighbour");
     create_neighbour(&lab, is_machine.then(|| (scratch.path(), &store)));
 
@@ -57,7 +57,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     assert!(is_machine || said.contains("no further process starts"), "{said}");
     let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.vps("pbx")["mac"].as_str().unwrap().to_owned()];
     wait("the neighbour's claims are shown", || {
-        let shown = lab.run("vps show neighbour");
+        let shown = lab.run("server show neighbour");
         claims.iter().all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
     });
     for place in Place::HOSTS {
@@ -81,8 +81,8 @@ fn carry_vlan(lab: &Lab, number: &str) -> String {
 
 /// Creates the neighbour in a partition of its own: a container, or a machine packed in a folder.
 fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
-    lab.run("partition add other");
-    let line = format!("vps create neighbour --partition other --address {NEIGHBOUR} --grace 0");
+    lab.run("customer add other");
+    let line = format!("server add neighbour --customer other --address {NEIGHBOUR} --grace 0");
     let Some((folder, store)) = machine else { return drop(lab.run(&format!("{line} --memory 1G"))) };
     if !store.is_machine {
         lab.run("storage init --kind qcow2");

@@ -22,7 +22,7 @@ test('every gap that a host can name has words in both languages, and a remedy',
   expect(Object.keys(german.gaps)).toEqual(kinds);
   for (const kind of kinds) {
     expect(told(gap(kind)).what, kind).not.toBe('a reason');
-    expect(remedyOf(gap(kind, 'vps set pbx1 --failover automatic')), kind).not.toBeNull();
+    expect(remedyOf(gap(kind, 'server set pbx1 --failover automatic')), kind).not.toBeNull();
   }
 });
 
@@ -38,12 +38,12 @@ test('the command of the host decides between the defaults, the settings of serv
   expect(
     [
       gap('not_copied', 'readiness defaults --copy-every 5m --failover automatic'),
-      gap('manual', 'vps set NAME --failover automatic'),
+      gap('manual', 'server set NAME --failover automatic'),
       gap('backup_inside', 'readiness defaults --backup vault'),
       gap('not_backed_up', 'backup dataset add NAME --restic LOCATION'),
       gap('no_other_host', 'storage init --host HOST'),
-      gap('no_other_host', 'cluster token issue'),
-      gap('no_room', 'cluster token issue'),
+      gap('no_other_host', 'cluster token add'),
+      gap('no_room', 'cluster token add'),
       gap('old_copy', 'replication resume default_copies'),
       gap('not_backed_up', 'backup job resume nightly'),
     ].map(remedyOf),

@@ -48,7 +48,7 @@ impl World {
         let host = vps.place.host;
         let earlier = self.source.engine(host)?.disk.clone();
         let old = earlier.volume(vps.id, &vps.place.pool)?;
-        let line = format!("vps replicate {}", vps.profile.name);
+        let line = format!("server copy {}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Replicate(vps.id)).ok()?;
         self.come_to_rest();
         let copy = self.source.state().replicas(&vps).next_back()?;
