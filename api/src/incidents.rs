@@ -68,12 +68,6 @@ impl Incident {
     }
 }
 
-/// The incidents of one entry of the log, in its order.
-pub fn of_entry(index: LogIndex, envelope: &Envelope, cluster: &ClusterView) -> Vec<Incident> {
-    let shown = Audience::Viewer.copy_of(envelope);
-    (0..shown.events.len()).filter_map(|ordinal| of_event((index, ordinal), &shown, cluster)).collect()
-}
-
 /// The incident of a message in the outbox; `entry` queued it. `None`: its cause was erased.
 pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &ClusterView) -> Option<Incident> {
     let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
@@ -119,7 +113,12 @@ pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
     }
 }
 
-fn of_event(place: (LogIndex, usize), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
+/// The incident of the event at this index and ordinal, if it is one.
+pub(crate) fn of_event(
+    place: (LogIndex, usize),
+    envelope: &Envelope,
+    cluster: &ClusterView,
+) -> Option<Incident> {
     let (index, ordinal) = place;
     let found = incident(&envelope.events.get(ordinal)?.event, &|host| name_of(host, cluster));
     let incidents::Incident { kind, host, address, text } = found?;

@@ -24,14 +24,12 @@ pub struct HostStatus {
     pub firewall: FirewallStatus,
     /// Its sensor.
     pub sensor: SensorStatus,
-    /// Reports of telephone systems; `None`: it takes none, or its version does not count them.
+    /// Reports of telephone systems; `None`: it takes none.
     pub reports: Option<ReportsStatus>,
     /// How soon it drops attackers that it sees itself; `None`: it has not dropped any since its start.
     pub drop_delay: Option<DropDelay>,
     /// Its country database.
     pub geo: GeoStatus,
-    /// Log index up to which it notified the webhook of incidents; 0: there is no webhook.
-    pub notified: LogIndex,
     /// Whether its disk has room for the log.
     pub disk: DiskState,
     /// SHA-256 of the key of the authority that signed its certificate.

@@ -81,7 +81,9 @@ fn incidents_are_events_that_need_attention() {
         noted_by(NoteKind::RuleObserved, Some(Rule::AccountFraud)),
     ];
     let cluster = World::new().cluster();
-    let found = incidents::of_entry(LogIndex::new(7), &envelope(events), &cluster);
+    let entry = envelope(events);
+    let incident_at = |ordinal| incidents::of_event((LogIndex::new(7), ordinal), &entry, &cluster);
+    let found = Vec::from_iter((0..entry.events.len()).filter_map(incident_at));
     let short: Vec<_> = found
         .iter()
         .map(|incident| (incident.kind.as_str(), incident.host.as_deref(), incident.address.as_deref()))

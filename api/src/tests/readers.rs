@@ -207,7 +207,7 @@ fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
     let mut message = views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().clone();
     message.is_for_customer = audience == Audience::Customer;
     let mut all = String::new();
-    for (index, entry) in entries {
+    for (_, entry) in entries {
         let context = RenderContext { entry: Some((*entry).clone()), ..RenderContext::default() };
         for topic in [
             Topic::Incident { ordinal: 0 },
@@ -222,7 +222,10 @@ fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
             }
         }
         if audience == Audience::Viewer {
-            all += &format!("{:?}", incidents::of_entry(index, &entry, &cluster));
+            for ordinal in 0..entry.events.len() {
+                message.topic = Topic::Incident { ordinal: ordinal.try_into().unwrap() };
+                all += &format!("{:?}", incidents::of_message(&message, Some(&*entry), &cluster));
+            }
         }
     }
     all

@@ -53,15 +53,14 @@ const PIECE: u64 = 1 << 20;
 /// Observations copied at once.
 const RECORDS: usize = 256;
 /// Small files that are copied: the host's identity, its panic-open order, the addresses of names
-/// in its configuration, the token for monitoring, and the position of the webhook.
-const OWN_FILES: [&str; 8] = [
+/// in its configuration, the token for monitoring, and the direct alerts that wait.
+const OWN_FILES: [&str; 7] = [
     "starts",
     INCARNATION,
     "tls/witness.key",
     panic_open::FILE,
     "names",
     METRICS_TOKEN,
-    "webhook-told",
     "direct-alerts.json",
 ];
 

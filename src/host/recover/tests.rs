@@ -23,7 +23,7 @@ const LAST: u64 = 9;
 fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let host = Stopped::new("learner", 2, 2);
     let before = host.log_lines();
-    let own = ["switch", "names", "metrics-token", "webhook-told", "files/a-list"];
+    let own = ["switch", "names", "metrics-token", "files/a-list"];
     fs::create_dir(host.config.data.join("files")).unwrap();
     own.iter().for_each(|name| fs::write(host.config.data.join(name), *name).unwrap());
     fs::create_dir(host.folder.join("data.recovering")).unwrap(); // Left by an interrupted attempt.

@@ -1,6 +1,5 @@
 //! Sends what the outbox holds: mails and the webhook's messages. See docs/internals/outbox.md.
 
-mod backlog;
 pub(crate) mod direct;
 pub(crate) mod notifier;
 mod outbox_worker;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -41,8 +41,6 @@ pub(crate) struct SharedState {
     pub(crate) spared: RwLock<ExemptNetworks>,
     /// The valid feeds whose files are here.
     pub(crate) feeds: RwLock<Vec<LoadedFeed>>,
-    /// The last entry whose incidents the webhook got; 0 without a webhook.
-    pub(crate) told: AtomicU64,
     /// Counters for monitoring.
     pub(crate) measures: Measures,
     /// Recent registrations at this host's telephone systems.
@@ -83,7 +81,6 @@ impl SharedState {
             cluster: RwLock::new(None),
             spared: RwLock::default(),
             feeds: RwLock::default(),
-            told: AtomicU64::new(0),
             measures: Measures::default(),
             registered: RecentRegistrations::default(),
             registered_from: watch::Sender::default(),

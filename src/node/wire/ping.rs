@@ -41,7 +41,6 @@ impl Ping {
             reports,
             drop_delay,
             geo: GeoStatus { database, problem, registered },
-            notified,
             disk,
             authority,
             level,
@@ -86,7 +85,6 @@ impl Ping {
         message.set_geo_problem(problem);
         let registered = registered.into_iter().map(|(country, count)| (country.to_string(), count));
         message.set_registered(registered.collect());
-        message.set_told(notified.get());
         message.set_is_disk_low(disk == DiskState::Low);
         message.set_authority(authority.map(|authority| authority.to_vec()).unwrap_or_default());
         message.set_level(level.get());
@@ -123,7 +121,6 @@ impl Ping {
             reports: reports(&message),
             drop_delay: drop_delay(&message),
             geo: geo(&mut message),
-            notified: LogIndex::new(message.get_told()),
             disk: if message.get_is_disk_low() { DiskState::Low } else { DiskState::Ample },
             authority: message.get_authority().try_into().ok(),
             level: Level::new(message.get_level()),
@@ -137,8 +134,8 @@ impl Ping {
 }
 
 fn danger_message(danger: Danger) -> proto::Alert {
-    let (host, kind, detail) = (danger.host.get(), danger.kind.name().to_owned(), danger.detail());
-    proto::Alert { host, kind, detail, remedy: danger.remedy, ..proto::Alert::new() }
+    let Danger { host, kind, trouble, remedy } = danger;
+    proto::Alert { host: host.get(), kind: kind.name().to_owned(), trouble, remedy, ..proto::Alert::new() }
 }
 
 /// Another host's text reaches terminals and logs, so it is cut and has no control characters.
@@ -146,7 +143,8 @@ fn danger_message(danger: Danger) -> proto::Alert {
 fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
-    let trouble = message.detail.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.detail);
+    // A host of 0.3.0 repeats the remedy behind the trouble.
+    let trouble = message.trouble.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.trouble);
     let (host, kind) = (HostId::new(message.host), AlertKind::from_name(&message.kind)?);
     Some(Danger { host, kind, trouble: plain(trouble), remedy: plain(&message.remedy) })
 }
@@ -229,7 +227,6 @@ mod tests {
                 problem: "old".to_owned(),
                 registered: Country::read("PL").map(|country| (country, 3)).into_iter().collect(),
             },
-            notified: LogIndex::new(5),
             disk: DiskState::Low,
             authority: Some([7; 32]),
             level: Level::new(1),
@@ -245,5 +242,17 @@ mod tests {
         let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), lacks_chapters: true, status };
         assert_eq!(Ping::decode(&ping.clone().encode()), Some(ping));
         assert_eq!(Ping::decode(&Ping::default().encode()), Some(Ping::default()));
+    }
+
+    #[test]
+    fn a_remedy_that_an_older_host_repeats_behind_the_trouble_is_read_once() {
+        let expected = Danger {
+            host: HostId::new(2),
+            kind: AlertKind::Clock,
+            trouble: "why".to_owned(),
+            remedy: "Do".to_owned(),
+        };
+        let message = proto::Alert { trouble: "why. Do".to_owned(), ..danger_message(expected.clone()) };
+        assert_eq!(danger(message), Some(expected));
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    Abuse, AccountEvent, Addressees, ApiTokenId, Event, Feature, MailChoice, MailEvent, MailServer,
-    MembershipEvent, Notifications, SettingChange, SettingsEvent, Topic,
+    Abuse, AccountEvent, Addressees, ApiTokenId, Event, MailChoice, MailEvent, MailServer, Notifications,
+    SettingChange, SettingsEvent, Topic,
 };
 use log_format::ids::{HostId, LogIndex, SecretId, UserId};
 use log_format::time::Timestamp;
@@ -64,19 +64,12 @@ pub struct Mail {
     warned: BTreeMap<ApiTokenId, (u8, Timestamp)>,
     /// For each host, the last failure of its firewall that was queued for the webhook.
     pub(super) failing: BTreeMap<HostId, LogIndex>,
-    outbox_since: Option<LogIndex>,
     pub(super) lines: super::lines::LineMails,
     pub(super) customer_mails: CustomerMails,
     pub(super) subscriptions: super::customers::Subscriptions,
 }
 
 impl Mail {
-    /// The log entry from which webhook incidents go through the outbox; `None` while some host's
-    /// version is too old for the outbox.
-    pub const fn outbox_since(&self) -> Option<LogIndex> {
-        self.outbox_since
-    }
-
     /// The notifications that a user wants. A user who has not chosen gets all of them if listed as
     /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
@@ -169,7 +162,7 @@ impl Mail {
     }
 
     /// Applies any event. Some that are not about mail matter too: a change of the webhook, a new
-    /// chapter, a removed user and a raised level.
+    /// chapter and a removed user.
     pub(crate) fn evolve(&mut self, event: &Event, accounts: &Accounts, index: LogIndex, at: Timestamp) {
         if let Event::Mail(event) = event {
             self.evolve_mail_event(event, accounts, index, at);
@@ -208,10 +201,6 @@ impl Mail {
             && let AccountEvent::PartitionRemoved(removed) = &**event
         {
             self.subscriptions.forget(&removed.partition);
-        } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event
-            && Feature::Outbox.is_in(raised.level)
-        {
-            self.outbox_since.get_or_insert(index);
         }
     }
 

@@ -37,11 +37,6 @@ impl SettingsView {
         &self.current
     }
 
-    /// The latest change; `None` if there was none.
-    pub fn last_change(&self) -> Option<&LastChange> {
-        self.last_change.as_ref()
-    }
-
     /// The change since which the cluster only watches; `None` if it blocks.
     pub fn watching(&self) -> Option<&LastChange> {
         self.watching.as_ref()

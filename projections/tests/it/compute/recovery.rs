@@ -33,7 +33,6 @@ const LOST: &[&str] = &[
     "first_unrecorded",
     "index",
     "log_time",
-    "outbox_since",
     "names.until",
     "capacities.hosts",
     // Servers, their data, and the work on them.

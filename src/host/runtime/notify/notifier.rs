@@ -170,7 +170,7 @@ impl Notifier {
     }
 
     /// Posts an incident to the webhook of the settings.
-    pub(super) async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
+    async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
         self.post_again(incident, 1).await
     }
 

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use projections::decide::Channel;
 
-use super::backlog::Backlog;
 use super::notifier::Notifier;
 use super::outbox_worker::OutboxWorker;
 use crate::runtime::runner::{BackgroundTask, TaskOutcome};
@@ -57,23 +56,18 @@ impl BackgroundTask for MailTask {
 
 pub(crate) struct WebhookTask {
     worker: OutboxWorker,
-    backlog: Backlog,
 }
 
 impl BackgroundTask for WebhookTask {
     const NAME: &'static str = "webhook";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        if let Some(ran) = self.backlog.run().await {
-            return ran;
-        }
         self.worker.run().await
     }
 }
 
 impl WebhookTask {
-    pub(crate) fn new(notifier: Arc<Notifier>) -> Self {
-        let backlog = Backlog::new(Arc::clone(&notifier));
-        Self { worker: OutboxWorker::new(notifier, Channel::Webhook), backlog }
+    pub(crate) const fn new(notifier: Arc<Notifier>) -> Self {
+        Self { worker: OutboxWorker::new(notifier, Channel::Webhook) }
     }
 }

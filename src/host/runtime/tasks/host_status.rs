@@ -3,13 +3,11 @@
 //! people sign in.
 
 use std::net::SocketAddr;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actuators::geo::Geo;
 use api::SessionSources;
-use log_format::ids::LogIndex;
 use node::Input;
 use projections::host_status::{self, GeoStatus, HostStatus};
 
@@ -72,7 +70,6 @@ impl StatusReporter {
             reports: self.reports.map(|listen| self.sensors.clues().reports(listen, now)),
             drop_delay: shared.measures.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
-            notified: LogIndex::new(shared.told.load(Ordering::Relaxed)),
             disk: self.space.state(),
             authority: shared.certificates.borrow().own,
             level: log_format::event::LEVEL,
