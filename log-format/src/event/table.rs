@@ -1,6 +1,5 @@
 //! The table of events: one row for each, with its number on disk, its type, its newest schema,
-//! its class, and the level that a cluster needs for it. `level 4, then 7` gives the levels of its
-//! last two schemas.
+//! its class, and the level that a cluster needs for that schema.
 //!
 //! A new event is a struct in its family's file and a row here. The compiler then names every
 //! projection that has to answer it.
@@ -23,7 +22,7 @@ macro_rules! events {
             $(
                 $(#[$about:meta])*
                 $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident
-                    $(, level $level:literal $(, then $later:literal)*)?;
+                    $(, level $level:literal)?;
             )+
         }
     )+) => {
@@ -98,7 +97,7 @@ macro_rules! events {
                 match self { $($( Self::$payload => stringify!($payload), )+)+ }
             }
 
-            /// The newest schema of this kind. [`Event::schema`] is the one that is written.
+            /// The newest schema of this kind, which is the one that is written.
             pub const fn schema(self) -> u16 {
                 match self { $($( Self::$payload => $schema, )+)+ }
             }
@@ -106,11 +105,6 @@ macro_rules! events {
             /// How long events of this kind are kept.
             pub const fn class(self) -> Class {
                 match self { $($( Self::$payload => Class::$class, )+)+ }
-            }
-
-            /// The levels of its last schemas, the newest last. Earlier ones have the first level.
-            pub(super) const fn levels(self) -> &'static [u32] {
-                match self { $($( Self::$payload => &[$($level $(, $later)*)?], )+)+ }
             }
 
             /// The level that a cluster needs before any event of this kind is written.
@@ -146,7 +140,7 @@ macro_rules! events {
             }
 
             /// Encodes the payload in its newest schema; an erased event has none.
-            pub(super) fn encode_newest(&self) -> Result<Vec<u8>, CodecError> {
+            pub(crate) fn encode(&self) -> Result<Vec<u8>, CodecError> {
                 match self {
                     $( Self::$family(event) => event.encode(), )+
                     Self::Erased(_) => Ok(Vec::new()),
@@ -347,7 +341,7 @@ events! {
     /// Alerts, mail settings, and the outbox of mails and webhook messages.
     Mail(MailEvent) in Box {
         /// The cluster has another mail server, or none.
-        0x0a01 ServerSet(MailServerSet), schema 2, Audit, level 3, then 15;
+        0x0a01 ServerSet(MailServerSet), schema 2, Audit, level 15;
         /// An administrator changed the notifications.
         0x0a02 NotificationsSet(NotificationsSet), schema 1, Audit, level 3;
         /// A user chose notifications.
@@ -399,9 +393,9 @@ events! {
         /// A network was removed.
         0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
         /// A virtual server holds its name and addresses.
-        0x0c04 VpsAdded(VpsAdded), schema 2, Audit, level 4, then 7;
+        0x0c04 VpsAdded(VpsAdded), schema 2, Audit, level 7;
         /// The settings of a virtual server changed.
-        0x0c05 VpsChanged(VpsChanged), schema 2, Audit, level 4, then 7;
+        0x0c05 VpsChanged(VpsChanged), schema 2, Audit, level 7;
         /// A virtual server is to run, or to stand still.
         0x0c06 VpsPowerSet(VpsPowerSet), schema 1, Audit, level 4;
         /// A host reports the condition of its virtual server.
@@ -425,7 +419,7 @@ events! {
         /// A host has removed one of them.
         0x0c10 LeftoverRemoved(LeftoverRemoved), schema 1, Control, level 4;
         /// A pool holds a recovery point, a backup or a base.
-        0x0c11 PointKept(PointKept), schema 2, Control, level 4, then 7;
+        0x0c11 PointKept(PointKept), schema 2, Control, level 7;
         /// A dataset for backups was added or changed.
         0x0c12 DatasetDefined(DatasetDefined), schema 1, Audit, level 4;
         /// A dataset was removed.

@@ -73,7 +73,7 @@ fn the_kinds_and_classes_are_those_of_the_code() {
 
 #[test]
 fn the_file_header_is_where_the_page_says() {
-    let bytes = golden("wal-1");
+    let bytes = golden("wal-1-fifth");
     let members = 4 + 3 * 8;
     let field = Page::read().fields("File header", "m", members);
     let number = |name| field.number(&bytes, name);
@@ -100,7 +100,7 @@ fn the_file_header_is_where_the_page_says() {
 
 #[test]
 fn batches_and_records_are_where_the_page_says() {
-    let file = golden("wal-1");
+    let file = golden("wal-1-fifth");
     let header = Page::read().fields("Batch", "", 0);
     let record = Page::read().fields("Record", "", 0);
     let kinds: BTreeMap<String, u64> = Page::read()
@@ -137,7 +137,7 @@ fn batches_and_records_are_where_the_page_says() {
             let label = (record.number(left, "classes"), record.number(left, "schema"));
             assert_eq!(label, if is_envelope { (0b111, 1) } else { (0, 0) });
             if is_envelope {
-                assert_eq!(left[payload..payload + length], golden("envelope-1"));
+                assert_eq!(left[payload..payload + length], golden("envelope-1-fifth"));
             }
             left = &left[payload + length..];
         }
@@ -208,7 +208,7 @@ fn spool_file() -> Vec<u8> {
 
 #[test]
 fn the_envelope_is_where_the_page_says() {
-    let bytes = golden("envelope-1");
+    let bytes = golden("envelope-1-fifth");
     let page = Page::read();
     let header = page.fields("Envelope", "", 0);
     assert_eq!((header.number(&bytes, "version"), header.number(&bytes, "flags")), (1, 0));
@@ -235,7 +235,7 @@ fn the_envelope_is_where_the_page_says() {
 
 #[test]
 fn the_seal_is_where_the_page_says() {
-    let bytes = golden("chapter-1-seal");
+    let bytes = golden("chapter-1-fourth-seal");
     let members = 4 + 4 * 8;
     let page = Page::read();
     let field = page.fields("Seal", "m", members);
@@ -260,7 +260,7 @@ fn the_seal_is_where_the_page_says() {
     let parts: Vec<&[u8]> = field.bytes(&bytes, "parts").chunks(48).collect();
     assert_eq!(summary.number(parts[0], "leaves"), entries);
     for (part, name) in parts.into_iter().zip(["entries", "audit", "control", "attack"]) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-{name}.zst"));
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
         let raw = zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
         assert_eq!(summary.number(part, "raw length"), raw.len() as u64, "{name}");
     }
@@ -268,7 +268,7 @@ fn the_seal_is_where_the_page_says() {
 
 #[test]
 fn the_trees_are_those_of_the_page() {
-    let seal = golden("chapter-1-seal");
+    let seal = golden("chapter-1-fourth-seal");
     let page = Page::read();
     let parts = page.fields("Seal", "m", 4 + 4 * 8).bytes(&seal, "parts").to_vec();
     let roots: Vec<&[u8]> =
@@ -302,7 +302,7 @@ fn the_trees_are_those_of_the_page() {
 
 /// The frames of a golden file of a chapter.
 fn frames(name: &str) -> Vec<Vec<u8>> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-{name}.zst"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
     let raw = zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
     let mut left = raw.as_slice();
     let mut frames = Vec::new();

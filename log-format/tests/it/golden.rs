@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use log_format::chapter::{self, ChapterReader, Part};
-use log_format::codec;
+use log_format::codec::{self, CodecError};
 use log_format::disk::{Disk, DiskFile, MemoryDisk};
 use log_format::envelope::Envelope;
 use log_format::event::Kind;
 use log_format::seal::Seal;
 use log_format::time::Timestamp;
-use log_format::verify;
 use log_format::wal::{FileStamp, LogEntry, TailEnd, Wal, WalOptions, WalSetup};
+use log_format::{render, verify};
 
 use crate::samples::{self, Sample};
 
@@ -56,7 +56,10 @@ fn add_missing_files() {
 #[test]
 fn every_kind_has_a_golden_file_of_every_schema() {
     for kind in Kind::ALL {
-        for schema in 1..=kind.schema() {
+        let is_read = |schema: &u16| {
+            !matches!(codec::decode(kind, *schema, &[]), Err(CodecError::UnknownSchema { .. }))
+        };
+        for schema in (1..=kind.schema()).filter(is_read) {
             let name = format!("{}-{schema}", kind.name());
             assert!(path(&name, "bin").exists(), "golden/{name}.bin {ABSENT}");
         }
@@ -76,7 +79,9 @@ fn every_golden_payload_decodes_whatever_its_schema() {
         let event =
             codec::decode(kind, schema, &bytes).unwrap_or_else(|error| panic!("golden/{name}.bin: {error}"));
         assert_eq!(event.kind(), kind);
-        if schema == kind.schema() || schema == event.schema() {
+        let text = fs::read_to_string(path(&name, "txt")).unwrap();
+        assert_eq!(render::event_text(&event) + "\n", text, "golden/{name}.txt");
+        if schema == kind.schema() {
             assert_eq!(codec::encode(&event).unwrap(), bytes, "golden/{name}.bin");
         }
         decoded += 1;
@@ -87,12 +92,8 @@ fn every_golden_payload_decodes_whatever_its_schema() {
 #[test]
 fn the_golden_envelope_decodes() {
     let written = [
-        ("envelope-1", samples::envelope()),
-        ("envelope-1-second", samples::envelope()),
-        ("envelope-1-third", samples::envelope()),
         ("envelope-1-fourth", samples::envelope()),
         ("envelope-1-fifth", samples::envelope()),
-        ("envelope-1-erased", samples::erased()),
         ("envelope-1-erased-second", samples::erased()),
         ("envelope-1-erased-third", samples::erased()),
         ("envelope-1-erased-fourth", samples::erased()),
@@ -109,7 +110,7 @@ fn the_golden_envelope_decodes() {
 
 #[test]
 fn the_golden_log_opens_and_holds_its_entries() {
-    for name in ["wal-1", "wal-1-second", "wal-1-third", "wal-1-fourth", "wal-1-fifth"] {
+    for name in ["wal-1-fourth", "wal-1-fifth"] {
         open_golden_log(&fs::read(path(name, "bin")).unwrap());
     }
 }
@@ -151,15 +152,11 @@ fn the_golden_chapter_is_read_byte_for_byte() {
 
 #[test]
 fn a_chapter_of_older_schemas_decodes() {
-    for (name, entries, events) in
-        [("chapter-1", 16, 36), ("chapter-1-second", 19, 44), ("chapter-1-third", 23, 55)]
-    {
-        let told = golden_chapter(name);
-        let envelopes =
-            told.iter().filter_map(|entry| verify::decode(entry).expect("an old envelope decodes"));
-        let found = (told.len(), envelopes.flat_map(|envelope| envelope.events).count());
-        assert_eq!(found, (entries, events), "{name}");
-    }
+    let entries = golden_chapter("chapter-1-third");
+    let envelopes =
+        entries.iter().filter_map(|entry| verify::decode(entry).expect("an old envelope decodes"));
+    assert_eq!(entries.len(), 23);
+    assert_eq!(envelopes.flat_map(|envelope| envelope.events).count(), 55);
 }
 
 fn golden_chapter(name: &str) -> Vec<LogEntry> {

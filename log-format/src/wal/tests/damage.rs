@@ -350,7 +350,7 @@ fn the_entries_of_one_batch_encode_to_the_same_bytes_again() {
 
 #[test]
 fn a_record_is_labelled_with_the_classes_of_its_events() {
-    let golden = include_bytes!("../../../golden/envelope-1.bin");
+    let golden = include_bytes!("../../../golden/envelope-1-fifth.bin");
     let label = classify::label(golden);
     assert_eq!((label.classes, label.schema), (0b111, 1));
     for length in 0..golden.len() {

@@ -5,12 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use log_format::codec;
-use log_format::event::{Kind, LEVEL};
+use log_format::event::{Kind, LEVEL, OLDEST_LEVEL};
 use log_format::ids::Level;
 
 use super::{Page, payloads};
 
 const ADD_A_ROW: &str = "give each a row in golden/levels.txt, as docs/internals/versions.md explains";
+
+/// How many schemas and variants every host reads. They have no row, so a new one without a row
+/// shows in this number. It grows only when [`OLDEST_LEVEL`] rises, by the rows that go then.
+const READ_BY_EVERY_HOST: usize = 677;
 
 fn rows() -> BTreeMap<String, Level> {
     let text = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/golden/levels.txt"));
@@ -30,28 +34,24 @@ fn row_of(kind: Kind, schema: u16) -> String {
 }
 
 #[test]
-fn every_schema_and_variant_has_a_row() {
+fn every_new_schema_and_variant_has_a_row() {
     let rows = rows();
     let schemas = Kind::ALL.iter().flat_map(|kind| (1..=kind.schema()).map(|schema| row_of(*kind, schema)));
     let names: BTreeSet<String> = schemas.chain(Page::read().variants()).collect();
-    let missing: Vec<_> = names.iter().filter(|name| !rows.contains_key(*name)).collect();
-    assert!(missing.is_empty(), "{missing:#?}: {ADD_A_ROW}");
-    assert_eq!(rows.keys().find(|name| !names.contains(*name)), None, "a row is never removed or renamed");
-    assert_eq!(rows.values().max(), Some(&LEVEL));
+    assert_eq!(rows.keys().find(|name| !names.contains(*name)), None, "the code lacks this row");
+    assert_eq!(names.len() - rows.len(), READ_BY_EVERY_HOST, "new schemas or variants: {ADD_A_ROW}");
+    assert!(rows.values().all(|level| OLDEST_LEVEL < *level && *level <= LEVEL), "{rows:?}");
 }
 
 #[test]
 fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
     let (page, rows) = (Page::read(), rows());
-    for payload in payloads() {
-        let (kind, schema) = (payload.kind, payload.schema);
-        assert_eq!(Some(&kind.level_of(schema)), rows.get(&row_of(kind, schema)), "{}", payload.name);
-        let event = codec::decode(kind, schema, &payload.bytes).expect("it decodes");
-        if event.schema() == schema {
-            let names = page.take_apart(&payload).into_keys().chain([row_of(kind, schema)]);
-            let highest = names.filter_map(|name| rows.get(&name).copied()).max();
-            assert_eq!(Some(event.level()), highest, "{}: see src/event/versions.rs", payload.name);
-        }
+    for payload in payloads().into_iter().filter(|payload| payload.schema == payload.kind.schema()) {
+        let event = codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
+        let names = page.take_apart(&payload).into_keys().chain([row_of(payload.kind, payload.schema)]);
+        let highest = names.filter_map(|name| rows.get(&name).copied()).max();
+        let needed = Some(event.level()).filter(|level| OLDEST_LEVEL < *level);
+        assert_eq!(needed, highest, "{}: see src/event/versions.rs", payload.name);
     }
 }
 

@@ -19,7 +19,7 @@ const MAC: Mac = Mac([2, 0xab, 0xcd, 0, 0, 1]);
 const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
 const STOP: Stop = Stop { is_graceful: true, grace_seconds: 60, took_millis: 4_270 };
 
-/// The events of one kind and schema are numbered from the second on.
+/// The events of one kind are numbered from the second on.
 pub(super) fn events() -> Vec<(String, Event)> {
     let events = [
         surveys(),
@@ -55,7 +55,7 @@ pub(super) fn events() -> Vec<(String, Event)> {
     let case = |place: usize, event: &Event| match events
         .iter()
         .take(place)
-        .filter(|earlier| (earlier.kind(), earlier.schema()) == (event.kind(), event.schema()))
+        .filter(|earlier| earlier.kind() == event.kind())
         .count()
     {
         0 => String::new(),
@@ -158,13 +158,10 @@ fn servers() -> Vec<Event> {
     let [name, partition, bridge] = ["LAN", "system", "br0"].map(str::to_owned);
     let (range, gateway) = ("10.1.0.0/16".parse().expect("a range"), [10, 1, 0, 1].into());
     let observed = |condition| VpsObserved { subject: subject(), condition }.into();
-    let [never, next, always] = BackupExclusion::ALL.map(profile);
     vec![
         NetworkRemoved { name: name.clone() }.into(),
         NetworkDefined { network: VpsNetwork { name, partition, range, bridge, gateway, has_decoys: true } }
             .into(),
-        VpsAdded { vps: VPS, profile: never, place: place(1), is_on: true }.into(),
-        VpsChanged { vps: VPS, after: always, before: next, is_live: false }.into(),
         VpsPowerSet { subject: subject(), is_on: false, grace_seconds: 60 }.into(),
         observed(Condition::Running(Some(MAC))),
         observed(Condition::Stopped(Some(STOP))),
@@ -233,11 +230,6 @@ fn steps() -> Vec<Event> {
 
 fn schedules() -> Vec<Event> {
     let name = || "offsite".to_owned();
-    let kept = |keeper| {
-        let profile = profile(BackupExclusion::Never);
-        PointKept { point: Point { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
-            .into()
-    };
     let defined = |destination, selection| {
         let schedule = Schedule {
             name: name(),
@@ -256,9 +248,6 @@ fn schedules() -> Vec<Event> {
     };
     let retention = Retention { last: 3, daily: 7, weekly: 4, monthly: 12 };
     vec![
-        kept(SnapshotPurpose::Backup(name())),
-        kept(SnapshotPurpose::Base(place(1))),
-        kept(SnapshotPurpose::Diverged),
         DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, is_checked: true } }
             .into(),
         DatasetRemoved { name: name() }.into(),
@@ -321,16 +310,12 @@ fn guests() -> Vec<Event> {
         GuestAccess::Upload { path: text("/etc/hosts") },
     ];
     let entered = accesses.map(|access| VpsEntered { subject: subject(), access }.into());
-    let (plain, keeper) = (profile(BackupExclusion::Never), SnapshotPurpose::Labelled(text("monday")));
+    let plain = profile(BackupExclusion::Never);
     let after = VpsSpec { options: vec![VpsOption::TimeZone("Europe/Berlin".to_owned())], ..plain.clone() };
     let services = NetworkServices { name_servers: vec![[10, 1, 0, 53].into()], has_nat: true };
     let offer = ImageOffer::Partitions(vec![text("city-bank")]);
     let others = [
-        VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into(),
-        PointKept {
-            point: Point { vps: VPS, id: POINT, place: place(1), keeper, taken_at: AT, profile: plain },
-        }
-        .into(),
+        VpsChanged { vps: VPS, after, before: plain, is_live: false }.into(),
         JobStepDone { job: JOB, step: Step::Unpack, output: Output::Unpacked(541 << 20) }.into(),
         JobPlanned { job: JOB, steps: vec![Step::ReplaceVolume, Step::RecoverVolume], cause: None }.into(),
         GuestSetupSealed { job: JOB, setup: Sealed { key: SecretId::new([0xe6; 16]), bytes: vec![1, 2, 3] } }
@@ -475,11 +460,6 @@ fn sites() -> Vec<Event> {
     let defined = roles.map(|role| {
         SiteDefined { site: Site { name: site(), id, key: sealed(), pin: Some([0xd2; 32]), role } }.into()
     });
-    let kept = [SnapshotPurpose::SentToSite(site()), SnapshotPurpose::FromSite(site())].map(|keeper| {
-        let profile = profile(BackupExclusion::Never);
-        PointKept { point: Point { vps: VPS, id: POINT, place: place(1), keeper, taken_at: AT, profile } }
-            .into()
-    });
     let moved = [Whereabouts::AtSite, Whereabouts::Returning(POINT), Whereabouts::AtSource]
         .map(|whereabouts| WhereaboutsSet { site: site(), subject: subject(), whereabouts }.into());
     let schedule = Schedule {
@@ -501,7 +481,7 @@ fn sites() -> Vec<Event> {
         SitePointReceived { vps: VPS, point: POINT, at: AT, bytes: 1 << 20, answers_sip: true }.into(),
         SiteAllowlistSet { site: site(), networks: vec!["192.0.2.0/24".parse().expect("a network")] }.into(),
     ];
-    defined.into_iter().chain(kept).chain(moved).chain(others).collect()
+    defined.into_iter().chain(moved).chain(others).collect()
 }
 
 /// The kinds of level 13.

@@ -37,7 +37,6 @@ fn settings() -> Vec<(&'static str, Event)> {
     };
     let (after, before) =
         (with_oauth(OauthProvider::Microsoft, "app"), with_oauth(OauthProvider::Google, ""));
-    let with = |encryption| Some(MailServer { encryption, password: None, ..server.clone() });
     let notifications = |webhook_form| Notifications {
         is_enabled: true,
         recipients: vec!["noc@example.net".to_owned()],
@@ -57,9 +56,7 @@ fn settings() -> Vec<(&'static str, Event)> {
     };
     let choice = MailChoice { each_attack: false, daily_summary: true };
     vec![
-        ("", MailServerSet { after: Some(server.clone()), before: with(Encryption::Starttls) }.into()),
         ("", MailServerSet { after, before }.into()),
-        ("-removed", MailServerSet { after: None, before: with(Encryption::None) }.into()),
         ("", set(WebhookForm::Slack, WebhookForm::Json).into()),
         ("-discord", set(WebhookForm::Discord, WebhookForm::Slack).into()),
         ("", MailChosen { user: user.clone(), choice }.into()),

@@ -10,8 +10,7 @@ const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
 
 pub(super) fn events() -> Vec<Event> {
     let (id, acme, host) = (PointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
-    let (keeper, profile) = (SnapshotPurpose::Deleted, profile(BackupExclusion::Never));
-    let point = Point { vps: subject().id, id, place: place(2), keeper, taken_at: AT, profile };
+    let plain = profile(BackupExclusion::Never);
     let profile =
         Profile { email: "ann@example.org".to_owned(), partitions: vec![acme()], ..Profile::default() };
     let users = vec![KeptUser { user: UserId::new([0xe8; 16]), profile }];
@@ -22,7 +21,7 @@ pub(super) fn events() -> Vec<Event> {
         Some(Forwards { outside: Outside { address: new, forwards: vec![forward] }, host: Some(host) });
     let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
     let (names, options) = (lost.names.clone(), vec![VpsOption::Reachability(lost.clone())]);
-    let remembered = VpsSpec { options, ..point.profile.clone() };
+    let remembered = VpsSpec { options, ..plain.clone() };
     let country = Country::read("FR");
     let usual = vec![UsualToll { toll: Toll { code: 33, country, is_premium: false }, at: AT }];
     let peak = TollLoad { calls: 4, minutes: 31, at_once: 2, calls_a_day: 12, minutes_a_day: 80 };
@@ -33,9 +32,8 @@ pub(super) fn events() -> Vec<Event> {
         VpsOption::HomeCountry(HomeCountry(habits.home)),
         VpsOption::AlwaysCall(always_call.clone()),
     ];
-    let restricted = VpsSpec { options, ..point.profile.clone() };
+    let restricted = VpsSpec { options, ..plain.clone() };
     let others = [
-        PointKept { point }.into(),
         VpsKept { subject: subject(), point: id, until: AT }.into(),
         VpsUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
         PartitionKept { partition: acme(), until: AT, users }.into(),
