@@ -42,6 +42,11 @@ pub use self::routing::{NewRouting, RoutingCommand};
 pub use self::test_call::TestCallCommand;
 use self::wire::WireCommand;
 
+/// Keeps the position of a form that no host sends any more. It has no value, so such a form does
+/// not decode.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Retired {}
+
 /// A requested address and network card for a virtual server. The cluster chooses missing values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NicRequest {
@@ -501,8 +506,6 @@ pub enum ComputeCommand {
     CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
     /// Change the cluster's defaults.
     SetDefaults(DefaultsChange),
-    /// Add a customer's job that follows the defaults.
-    AddFollowingJob(Schedule),
     /// Copy a server now, with each of its replication jobs.
     Replicate(VpsId),
     /// Back a server up now, with each of its backup jobs.
@@ -590,9 +593,7 @@ impl ComputeCommand {
                 | Self::CreateAnywhere(..)
                 | Self::Clone(_)
                 | Self::Remote(
-                    RemoteCommand::Import(..)
-                        | RemoteCommand::ImportCopy(_)
-                        | RemoteCommand::KeepSettings(Trusted::Import(_))
+                    RemoteCommand::ImportCopy(_) | RemoteCommand::KeepSettings(Trusted::Import(_))
                 )
         )
     }

@@ -3,8 +3,8 @@
 use log_format::event::{Event, RepositoryRemovalSet};
 
 use super::command::{
-    ComputeCommand, NetworkOffer, NewImport, NewRestore, PartitionCommand, Probed, RemoteCommand,
-    RemoteReport, RoutingCommand, Trusted,
+    ComputeCommand, NetworkOffer, NewRestore, PartitionCommand, Probed, RemoteCommand, RemoteReport,
+    RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
 use crate::decide::access::reach::allow;
@@ -23,6 +23,7 @@ pub(in crate::decide) fn decide(
     let rules = Rules { model, compute: &model.compute, rights, command, now, keeps_settings, probed: &[] };
     let is_report = matches!(asked, ComputeCommand::Report(_) | ComputeCommand::RemoteReport(_));
     let is_resumption = matches!(asked, ComputeCommand::Partition(_, PartitionCommand::Resume));
+    let is_trial = matches!(asked, ComputeCommand::Remote(RemoteCommand::TryImport(_)));
     let mut events = dispatch(&rules, asked)?;
     if is_report {
         // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
@@ -34,6 +35,9 @@ pub(in crate::decide) fn decide(
     // A report tells what has happened, so no quota can refuse it.
     if !is_report {
         events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
+    }
+    if is_trial {
+        return Ok(Vec::new());
     }
     events.extend(rules.mail_about_losses(&events));
     events.iter_mut().for_each(|event| model.compute.leave_reachability_out(event));
@@ -82,7 +86,6 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::SetHome(set) => rules.set_home(set),
         ComputeCommand::AllowTolls(vps) => rules.allow_tolls(vps),
         ComputeCommand::ReadCalls(systems, has_messages) => rules.read_calls(&systems, has_messages),
-        ComputeCommand::AddFollowingJob(schedule) => rules.add_following_job(schedule),
         ComputeCommand::Replicate(vps) => rules.copy_now(vps, false),
         ComputeCommand::BackUp(vps) => rules.copy_now(vps, true),
         ComputeCommand::Enter(vps, access) => rules.enter(vps, access),
@@ -151,10 +154,8 @@ fn dispatch_routing(rules: &Rules<'_>, asked: RoutingCommand) -> Decided {
 
 fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
     match asked {
-        RemoteCommand::Import(new, host, pool) => {
-            rules.import(NewImport { new: *new, host, pool, original: None, with_trunks: false })
-        }
-        RemoteCommand::ImportCopy(new) => rules.import(*new),
+        RemoteCommand::Import(retired) => match retired {},
+        RemoteCommand::ImportCopy(new) | RemoteCommand::TryImport(new) => rules.import(*new),
         RemoteCommand::RestoreInto(new) => rules.restore(new),
         RemoteCommand::KeepSettings(trusted) => {
             allow(rules.is_provider(), "only the provider keeps settings that loosen a guard")?;

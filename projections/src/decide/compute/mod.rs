@@ -21,8 +21,8 @@ mod values;
 pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed, TestCallCommand};
 pub use command::{
     BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
-    NewRouting, PartitionCommand, RecordedSystem, RetentionChange, RoutineResult, RoutingCommand, Trusted,
-    UsageReport,
+    NewRouting, PartitionCommand, RecordedSystem, RetentionChange, Retired, RoutineResult, RoutingCommand,
+    Trusted, UsageReport,
 };
 pub use command::{
     ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,

@@ -1,6 +1,7 @@
 //! The bytes of the commands about servers. A host sends them to a leader of another version, so a
 //! line of `golden/commands/compute.txt` is never changed; a new command gets a new line. A line
-//! has the level that brought its form, the name of that form, and the bytes.
+//! has the level that brought its form, the name of that form, and the bytes. It goes when no host
+//! of the cluster can send that form any more.
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
@@ -11,6 +12,9 @@ use super::*;
 const VPS: VpsId = VpsId::new([1; 16]);
 const POINT: PointId = PointId::new([2; 16]);
 const JOB: JobId = JobId::new([3; 16]);
+/// Forms that only keep their position, and so have no sample.
+const RETIRED_COMMANDS: usize = 1;
+const RETIRED_REMOTE_COMMANDS: usize = 1;
 
 fn text(text: &str) -> String {
     text.to_owned()
@@ -303,7 +307,6 @@ fn remote_commands() -> Vec<RemoteCommand> {
         partition: Some(text("acme")),
     };
     vec![
-        RemoteCommand::Import(new.clone(), Some(TWO), Some(text("main"))),
         RemoteCommand::AdoptPool(main_pool(TWO), text("/srv/vps")),
         RemoteCommand::AdoptServer(main_pool(TWO), VPS, Epoch::new(2), new),
         RemoteCommand::AdoptPoints(main_pool(TWO), vec![found(1, 2, &spec)]),
@@ -317,11 +320,12 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::TakeOver(VPS, Some(POINT)),
         RemoteCommand::FailBack(VPS),
         RemoteCommand::FailBackTo(VPS, TWO),
-        RemoteCommand::ImportCopy(Box::new(import)),
+        RemoteCommand::ImportCopy(Box::new(import.clone())),
         RemoteCommand::RestoreInto(restore.clone()),
         RemoteCommand::KeepSettings(Trusted::Restore(restore)),
         RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes: true },
         RemoteCommand::CheckRepository(text("vault")),
+        RemoteCommand::TryImport(Box::new(import)),
     ]
 }
 
@@ -414,7 +418,6 @@ fn commands() -> Vec<ComputeCommand> {
                 failover: Some(FailoverMode::Automatic),
                 backup: Some(BackupTo::Off),
             }),
-            ComputeCommand::AddFollowingJob(Schedule { destination: Destination::AnyHost(2), ..geo(1) }),
             ComputeCommand::Replicate(VPS),
             ComputeCommand::BackUp(VPS),
             routing::add_public(Some("switch")),
@@ -532,7 +535,13 @@ fn no_command_changes_its_bytes() {
         missing.is_empty(),
         "an older leader cannot read a changed command; add a variant instead: {missing:#?}"
     );
-    assert!(golden.iter().all(|known| lines.iter().any(|line| line == known)), "a command is never removed");
+    // A line in a form that is only read holds the same command as a line that is sent.
+    for known in golden {
+        let byte = |at| u8::from_str_radix(&known[at..at + 2], 16).unwrap();
+        let bytes = Vec::from_iter((0..known.len()).step_by(2).map(byte));
+        let read = decode_command(&bytes).unwrap_or_else(|| panic!("{known} is no longer read"));
+        assert!(lines.contains(&line(read)), "{known} is read as another command");
+    }
 }
 
 /// No variant reads the number after the last one, whatever follows it.
@@ -544,14 +553,16 @@ fn every_command_and_report_has_a_sample() {
             decode_command::<ComputeCommand>(&[start.clone(), vec![0; zeros]].concat()).is_some()
         })
     };
-    assert!(is_known(&[commands().len() - 1]) && !is_known(&[commands().len()]));
+    let forms = commands().len() + RETIRED_COMMANDS;
+    assert!(is_known(&[forms - 1]) && !is_known(&[forms]));
     assert!(is_known(&[0, reports().len() - 1]) && !is_known(&[0, reports().len()]));
     let first_remote = commands_about_failovers()
         .last()
         .and_then(|last| commands().iter().position(|one| one == last))
         .unwrap()
         + 1;
-    for (variant, count) in (first_remote..).zip([remote_commands().len(), remote_reports().len()]) {
+    let remote_forms = remote_commands().len() + RETIRED_REMOTE_COMMANDS;
+    for (variant, count) in (first_remote..).zip([remote_forms, remote_reports().len()]) {
         assert!(is_known(&[variant, count - 1]) && !is_known(&[variant, count]));
     }
 }

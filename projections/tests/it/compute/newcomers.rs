@@ -14,7 +14,8 @@ fn newcomer(cluster: &Cluster, address: &str) -> Newcomer {
 }
 
 fn import(new: Newcomer) -> ComputeCommand {
-    ComputeCommand::Remote(RemoteCommand::Import(Box::new(new), None, None))
+    let import = NewImport { new, host: None, pool: None, original: None, with_trunks: false };
+    ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
 }
 
 #[test]

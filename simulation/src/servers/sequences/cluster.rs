@@ -434,6 +434,13 @@ impl Cluster {
         result
     }
 
+    /// Writes an event that no command causes any more, but that the log of an upgraded cluster has.
+    pub(super) fn inherit(&mut self, event: Event) {
+        let body = CommandBody::compute(ComputeCommand::Report(Report::Due));
+        let command = self.command(self.any_host(), HOUSEKEEPING, body);
+        self.append(&command, vec![event]);
+    }
+
     fn command(&self, host: HostId, id: CommandId, body: CommandBody) -> Command {
         let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
         Command { id, origin, observed_at: self.clock(), by: Caller::SYSTEM, body }

@@ -12,7 +12,7 @@ const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other 
 const ONLY_LIMITS: Option<&str> = Some("it only lowers limits, which no simulated engine keeps");
 const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
 const NO_STRANGERS: Option<&str> = Some("the simulated networks have no machines outside the clusters");
-const OLD_FORM: Option<&str> = Some("only hosts of version 0.1.0 send it; it has the rule of ImportCopy");
+const RETIRED: Option<&str> = Some("it only keeps a position, and cannot be sent");
 
 macro_rules! commands {
     ($( $name:literal: $pattern:pat => $excuse:expr; )+) => {
@@ -56,7 +56,6 @@ commands! {
     "AllowTolls": Asked::AllowTolls(_) => DRAWN;
     "TestCall": Asked::TestCall(..) => NO_SERVER;
     "ReadCalls": Asked::ReadCalls(..) => NO_SERVER;
-    "AddFollowingJob": Asked::AddFollowingJob(_) => DRAWN;
     "Replicate": Asked::Replicate(_) => DRAWN;
     "BackUp": Asked::BackUp(_) => DRAWN;
     "Clone": Asked::Clone(_) => DRAWN;
@@ -100,8 +99,9 @@ commands! {
     "SetBillingZone": Asked::SetBillingZone(_) => NO_SERVER;
     "Drain": Asked::Drain(..) => DRAWN;
     "Undrain": Asked::Undrain(..) => DRAWN;
-    "Import": Asked::Remote(RemoteCommand::Import(..)) => OLD_FORM;
+    "Import": Asked::Remote(RemoteCommand::Import(..)) => RETIRED;
     "ImportCopy": Asked::Remote(RemoteCommand::ImportCopy(_)) => DRAWN;
+    "TryImport": Asked::Remote(RemoteCommand::TryImport(_)) => NO_SERVER;
     "RestoreInto": Asked::Remote(RemoteCommand::RestoreInto(_)) => DRAWN;
     "KeepSettings": Asked::Remote(RemoteCommand::KeepSettings(_)) => DRAWN;
     "AdoptPool": Asked::Remote(RemoteCommand::AdoptPool(..)) => ADOPTION;

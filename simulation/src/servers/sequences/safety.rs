@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Destination, JobKind, Schedule, Selection, SnapshotPurpose};
+use log_format::event::{DefaultsFollowed, Destination, JobKind, Schedule, Selection, SnapshotPurpose};
 use projections::decide::{ComputeCommand, IdleWork, Job, VpsChange};
 
 use super::Excuse;
@@ -43,12 +43,11 @@ impl World {
         let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
         let job =
             Schedule { selection: Selection::Partition(customer.to_owned()), is_enabled: true, ..usual };
-        self.ask(
-            Side::Source,
-            &format!("{} follows the defaults", job.name),
-            ComputeCommand::AddFollowingJob(job),
-        )
-        .ok()
+        let followed = DefaultsFollowed { schedule: job.name.clone(), is_following: true };
+        let line = format!("{} follows the defaults", job.name);
+        self.ask(Side::Source, &line, ComputeCommand::add_schedule(job)).ok()?;
+        self.source.inherit(followed.into());
+        Some(())
     }
 
     pub(super) fn copy_now(&mut self, choice: &mut Choice) -> Option<()> {

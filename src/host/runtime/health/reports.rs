@@ -45,8 +45,6 @@ enum PeerRequest {
     Calls(CallQuery),
     /// What is known of the phones and trunks of some servers, and the files of some.
     Handover(Vec<VpsId>, Vec<Asked>),
-    /// The first of these alone, as 0.2.0 asks and answers.
-    Knowledge(Vec<VpsId>),
 }
 
 pub(crate) struct HealthReports {
@@ -111,9 +109,6 @@ impl HealthReports {
                 let told = self.stores.get().map(|stores| stores.tell(from, &asked));
                 serde_json::to_vec(&(handover::export(&self.host, &self.knowledge, sensors, &servers), told))
             }
-            (Ok(PeerRequest::Knowledge(servers)), Some(sensors)) => {
-                serde_json::to_vec(&handover::export(&self.host, &self.knowledge, sensors, &servers))
-            }
             (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
                 serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))
             }
@@ -132,15 +127,7 @@ impl HealthReports {
         phones: Vec<VpsId>,
         files: Vec<Asked>,
     ) -> (Vec<Exported>, Option<Vec<Told>>) {
-        let asking = async {
-            match self.ask(host, PeerRequest::Handover(phones.clone(), files), PHONES_TIMEOUT).await {
-                None if !phones.is_empty() => {
-                    Some((self.ask(host, PeerRequest::Knowledge(phones), PHONES_TIMEOUT).await?, None))
-                }
-                answer => answer,
-            }
-        };
-        timeout(PHONES_TIMEOUT, asking).await.ok().flatten().unwrap_or_default()
+        self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT).await.unwrap_or_default()
     }
 
     async fn ask<T: DeserializeOwned>(

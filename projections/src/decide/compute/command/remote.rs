@@ -10,7 +10,7 @@ use log_format::ids::{Epoch, HostId, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::NicRequest;
+use super::{NicRequest, Retired};
 
 /// A server that comes from outside the cluster, with what its new owner chooses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -147,8 +147,8 @@ pub struct Pairing {
 /// A user's command about archives, adopted pools, repositories or sites.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteCommand {
-    /// The form of [`Self::ImportCopy`] that names only a host and a pool.
-    Import(Box<Newcomer>, Option<HostId>, Option<String>),
+    /// The place of an earlier form of [`Self::ImportCopy`].
+    Import(Retired),
     /// Make the pool at this path one of the cluster, under this name.
     AdoptPool(PoolRef, String),
     /// Make a volume in a pool a server, with this id and epoch.
@@ -195,6 +195,8 @@ pub enum RemoteCommand {
     },
     /// Read all data in the repository of this dataset, and repair what can be repaired.
     CheckRepository(String),
+    /// Refuse what [`Self::ImportCopy`] would refuse, and change nothing.
+    TryImport(Box<NewImport>),
 }
 
 /// What a host has learnt from a repository or from another cluster. Ids are this cluster's.

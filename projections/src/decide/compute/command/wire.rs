@@ -1,5 +1,8 @@
 //! The commands about virtual servers as they travel between hosts. Some operations have several
-//! forms here, and one command inside the rules. A host sends the oldest form that holds the value.
+//! forms here, and one command inside the rules. A host sends the newest form that holds the value.
+//!
+//! These forms are only read, since hosts of 0.3.0 send them: `Create`, `Clone`, `Change`,
+//! `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
 
 use std::net::IpAddr;
 
@@ -13,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     BatchCommand, CertificateCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer,
     NewClone, NewImage, NewVps, NicRequest, PartitionCommand, PolicyChange, RecordedSystem, RemoteCommand,
-    RemoteReport, Report, RetentionChange, RoutingCommand, ScheduleDefinition, SealedSetup, VpsChange,
+    RemoteReport, Report, RetentionChange, Retired, RoutingCommand, ScheduleDefinition, SealedSetup,
+    VpsChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -114,7 +118,7 @@ pub(super) enum WireCommand {
     SetBillingZone(String),
     CreateAnywhere(NewVps, Vec<VpsOption>, Option<SealedSetup>),
     SetDefaults(DefaultsChange),
-    AddFollowingJob(Schedule),
+    AddFollowingJob(Retired),
     Replicate(VpsId),
     BackUp(VpsId),
     Routing(RoutingCommand),
@@ -154,9 +158,6 @@ impl WireClone {
 
 impl From<NewClone> for WireCommand {
     fn from(NewClone { original, name, card, replicate, exclusion, is_on, with_trunks }: NewClone) -> Self {
-        if is_on && !with_trunks {
-            return Self::Clone { original, name, card, replicate, exclusion };
-        }
         let new = WireClone { original, name, card, replicate, exclusion, is_on };
         if with_trunks { Self::CloneWithTrunks(new) } else { Self::CloneWith(new) }
     }
@@ -174,7 +175,7 @@ macro_rules! convert {
             RemoveSnapshot(a, b), Rollback(a), AddImage(a), OfferImage(a, b), RemoveImage(a),
             SetQuotas(a, b), SetOverbooking(a), ChangePool(a, b), WhenIdle(a, b, c), Drain(a, b),
             Undrain(a, b), Remote(a), RemoteReport(a), Partition(a, b), OfferNetwork(a), MoveLive(a, b),
-            SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), AddFollowingJob(a), Replicate(a),
+            SetBillingZone(a), CreateAnywhere(a, b, c), SetDefaults(a), Replicate(a),
             BackUp(a), Routing(a), KeepCalls(a), ReadCalls(a, b), MoveToPool(a, b, c), Batch(a),
             Certificate(a), Purge(a), Undelete(a, b), LeaveBehind(a, b), SetTolls(a),
             Probed(a), ChangeDataset(a), TestCall(a, b), SetHome(a), AllowTolls(a),
@@ -219,6 +220,7 @@ impl From<WireCommand> for ComputeCommand {
             }
             Wire::ChangeNetwork(name, change) => Self::ChangeNetwork(name, change, PolicyChange::default()),
             Wire::ChangeNetworkWithPolicy(name, change, policy) => Self::ChangeNetwork(name, change, policy),
+            Wire::AddFollowingJob(retired) => match retired {},
             Wire::AddSchedule(schedule) => Self::add_schedule(schedule),
             Wire::ChangeSchedule(schedule) => Self::change_schedule(schedule),
             Wire::StartScheduleAt { schedule, is_new } => {
@@ -238,31 +240,17 @@ impl From<ComputeCommand> for WireCommand {
         use ComputeCommand as Asked;
         convert!(asked: Asked {
             Asked::Create(new, options, Some(setup)) => Self::CreateWithSetup(new, options, setup),
-            Asked::Create(new, options, None) if options.is_empty() => Self::Create(new),
             Asked::Create(new, options, None) => Self::CreateWith(new, options),
             Asked::Clone(new) => new.into(),
             Asked::Restore { point, name, card, with_trunks: false } => Self::Restore { point, name, card },
             Asked::Restore { point, name, card, with_trunks: true } => {
                 Self::RestoreWithTrunks { point, name, card }
             }
-            Asked::Change(vps, change, options) if options.is_empty() => Self::Change(vps, change),
             Asked::Change(vps, change, options) => Self::ChangeWith(vps, change, options),
-            Asked::AddNetwork(network, services, policy) if policy != NetworkPolicy::default() => {
+            Asked::AddNetwork(network, services, policy) => {
                 Self::AddNetworkWithPolicy(network, services, policy)
             }
-            Asked::AddNetwork(network, services, _) if services != NetworkServices::default() => {
-                Self::AddNetworkWith(network, services)
-            }
-            Asked::AddNetwork(network, ..) => Self::AddNetwork(network),
-            Asked::ChangeNetwork(name, change, policy) if policy != PolicyChange::default() => {
-                Self::ChangeNetworkWithPolicy(name, change, policy)
-            }
-            Asked::ChangeNetwork(name, change, _) => match change {
-                NetworkChange { has_decoys: Some(has_decoys), name_servers: None, has_nat: None } => {
-                    Self::SetDecoys(name, has_decoys)
-                }
-                change => Self::ChangeNetwork(name, change),
-            },
+            Asked::ChangeNetwork(name, change, policy) => Self::ChangeNetworkWithPolicy(name, change, policy),
             Asked::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover }) => {
                 match failover {
                     Some(failover) => {
