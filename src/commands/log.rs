@@ -367,13 +367,10 @@ struct DumpedEntry {
     command: Option<DumpedCommand>,
 }
 
-/// What `/log` has of an entry, as far as the log alone says it, and the released members.
+/// What `/log` has of an entry, as far as the log alone says it, and its number among its host's observations.
 #[derive(Serialize)]
 struct DumpedCommand {
-    command_id: String,
-    origin_host: u64,
     origin_sequence: u64,
-    accepted_at: String,
     at: api_types::Time,
     command: String,
     host: api_types::cluster::HostName,
@@ -398,10 +395,7 @@ fn dumped(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> 
             text: render::event_text(&recorded.event),
         });
         DumpedCommand {
-            command_id: command.clone(),
-            origin_host: envelope.origin.host.get(),
             origin_sequence: envelope.origin.sequence.get(),
-            accepted_at: envelope.accepted_at.to_string(),
             at,
             command,
             host,

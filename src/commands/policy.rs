@@ -79,7 +79,6 @@ struct LimitsFile {
     tls_sessions: Option<LimitFile>,
     strangers: Option<LimitFile>,
     flood: Option<LimitFile>,
-    fraud: Option<LimitFile>,
     requests: Option<RateFile>,
     protected_requests: Option<RateFile>,
     tftp: Option<RateFile>,
@@ -255,8 +254,6 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         ("tls_sessions", file.tls_sessions, &mut limits.tls_sessions),
         ("strangers", file.strangers, &mut limits.strangers),
         ("flood", file.flood, &mut limits.flood),
-        // A released key, whose rule has limits of its own now.
-        ("fraud", file.fraud, &mut Limit { count: 0, within: Duration::ZERO }),
     ] {
         let Some(LimitFile { count, seconds }) = wanted else { continue };
         positive(&format!("limits.{key}.count"), count)?;

@@ -223,7 +223,7 @@ pub(crate) fn check_the_log_has(dump: &[Value], acknowledged: &[Write]) {
     for (entry, expected) in dump.iter().zip(1..) {
         let index = entry["index"].as_u64().unwrap();
         assert_eq!(index, expected, "the log has a gap");
-        if let Some(command) = entry["command_id"].as_str().filter(|id| *id != HOUSEKEEPING) {
+        if let Some(command) = entry["command"].as_str().filter(|id| *id != HOUSEKEEPING) {
             assert_eq!(commands.insert(command.to_owned(), index), None, "{command} took effect twice");
         }
     }

@@ -210,8 +210,6 @@ impl Sensor {
         self.host.send(&Report::Service(self.engine.drain_activity()))?;
         self.report_signals(0)?;
         let (statistics, tables) = (self.engine.statistics(), self.engine.tables().into_iter());
-        // A released label of the metrics, whose table is gone.
-        let gone = ("far-callers".to_owned(), 0, 1);
         self.host.send(&Report::Counts(Counts {
             packets: statistics.packets,
             sip_messages: statistics.sip_messages,
@@ -219,10 +217,7 @@ impl Sensor {
             lost: self.lost,
             panics: self.panics,
             evicted: statistics.evicted,
-            tables: tables
-                .map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity))
-                .chain([gone])
-                .collect(),
+            tables: tables.map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity)).collect(),
             coverage: self.engine.drain_coverage(),
         }))
     }
