@@ -96,7 +96,7 @@ const PLACES: readonly Place[] = [
     needs: 'sip.read',
   },
   {
-    path: '/vps',
+    path: '/servers',
     name: words.titles.servers,
     load: withWords(['compute', 'vps'], () => import('./pages/vps/Servers.svelte')),
     key: 'v',
@@ -207,7 +207,7 @@ const PLACES: readonly Place[] = [
     key: 'r',
   },
   {
-    path: '/partitions',
+    path: '/customers',
     name: words.titles.customers,
     load: withWords(
       ['access', 'compute', 'limits', 'partitions'],
@@ -291,8 +291,8 @@ const entry = (Icon: Entry['Icon'], places: Place[], name = ''): Entry => ({ nam
 /** Another page becomes a tab of one of these eight. */
 const ENTRIES: readonly Entry[] = [
   entry(LayoutDashboard, at('/')),
-  entry(Box, at('/vps', '/calls', '/settings/endpoints'), words.titles.servers),
-  entry(Grid, at('/partitions')),
+  entry(Box, at('/servers', '/calls', '/settings/endpoints'), words.titles.servers),
+  entry(Grid, at('/customers')),
   entry(
     ShieldBan,
     at(
@@ -329,9 +329,9 @@ const ENTRIES: readonly Entry[] = [
 /** A customer's navigation has only what a customer can use, the servers first. */
 function entriesOfCustomer(): Entry[] {
   const [only, ...further] = ownPartitions();
-  const usage = at('/partitions').map((place): Place => ({
+  const usage = at('/customers').map((place): Place => ({
     ...place,
-    path: further.length === 0 ? `/partitions/${only}` : place.path,
+    path: further.length === 0 ? `/customers/${only}` : place.path,
     name: words.titles.usage,
     needs: 'vps.read',
   }));
@@ -342,7 +342,7 @@ function entriesOfCustomer(): Entry[] {
     '/settings/sessions',
   );
   return [
-    entry(Box, at('/vps')),
+    entry(Box, at('/servers')),
     entry(PhoneCall, at('/calls')),
     entry(ShieldBan, mayInOwn('sip.read') ? [PROTECTION] : []),
     entry(Archive, at('/backups')),
@@ -358,7 +358,7 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
     needs: 'sip.read',
   },
   {
-    path: /^\/vps\/[^/]+$/,
+    path: /^\/servers\/[^/]+$/,
     load: withWords(['compute', 'vps'], () => import('./pages/vps/Server.svelte')),
     needs: 'vps.read',
   },
@@ -368,7 +368,7 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
     needs: 'host.read',
   },
   {
-    path: /^\/partitions\/[^/]+$/,
+    path: /^\/customers\/[^/]+$/,
     load: withWords(
       ['access', 'compute', 'limits', 'partitions'],
       () => import('./pages/partitions/Customer.svelte'),
@@ -426,7 +426,9 @@ export function destination(path: string): string {
   // Networks were a part of that page, and need less than pools do.
   if (path === '/storage' && !may('host.read')) return '/networks';
   if (path !== '/') return path;
-  return at('/', '/vps', '/hosts', '/events', '/calls', '/users', '/audit').find(isOpen)?.path ?? '/account';
+  return (
+    at('/', '/servers', '/hosts', '/events', '/calls', '/users', '/audit').find(isOpen)?.path ?? '/account'
+  );
 }
 
 /** The page of `path`; null if there is none. */
@@ -439,7 +441,7 @@ export function pageAt(path: string): Page | null {
 }
 
 /** The pages of daily work, with any server and any customer. */
-const DAILY = ['/', '/vps', '/vps/any', '/partitions', '/partitions/any'];
+const DAILY = ['/', '/servers', '/servers/any', '/customers', '/customers/any'];
 
 /** Loads those pages one after the other, so that their first click waits only for data. */
 export async function loadDailyPages(): Promise<void> {

@@ -163,7 +163,7 @@ fn subject_detail(alert: &Alert, others: usize) -> Option<String> {
 
 fn page_of(alert: &Alert) -> String {
     match (alert.subject.kind, alert.servers.first()) {
-        (SubjectKind::Server, Some(server)) => format!("/vps/{}", server.id),
+        (SubjectKind::Server, Some(server)) => format!("/servers/{}", server.id),
         (SubjectKind::Pool, _) => "/storage".to_owned(),
         (SubjectKind::Job, _) if alert.subject.id.starts_with("backup/") => "/backups".to_owned(),
         (SubjectKind::Job, _) => "/replication".to_owned(),

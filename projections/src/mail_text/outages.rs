@@ -32,7 +32,7 @@ impl Writer<'_> {
         );
         let mail = self.new_mail("Server Down", at, lead).with_subject_detail(names.first()?);
         let mail = mail.note("If it is down, another mail will tell you when it is back.");
-        Some(mail.link("Open the console", self.url("/vps")))
+        Some(mail.link("Open the console", self.url("/servers")))
     }
 
     /// A server of a customer is back.
@@ -56,7 +56,7 @@ impl Writer<'_> {
                 "Calls cut",
                 calls_cut.filter(|calls| 0 < *calls).map(|calls| calls.to_string()).unwrap_or_default(),
             )
-            .link("Open the console", self.url(&format!("/vps/{}", outage.subject.id)))
+            .link("Open the console", self.url(&format!("/servers/{}", outage.subject.id)))
     }
 
     /// The provider's mail about all servers that were taken over from the same host as this task's.

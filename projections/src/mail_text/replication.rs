@@ -63,7 +63,7 @@ impl Writer<'_> {
                     visible(&subject.name)
                 );
                 let mail = self.new_mail("Rollback Failed", at, lead).fact("Error", visible(&problem.detail));
-                Some(mail.link("Open the console", self.url("/vps")))
+                Some(mail.link("Open the console", self.url("/servers")))
             }
             _ => None,
         }
@@ -149,7 +149,7 @@ impl Writer<'_> {
 const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
     match keeper {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
-        SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/vps"),
+        SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/servers"),
         SnapshotPurpose::Replica(_)
         | SnapshotPurpose::Base(_)
         | SnapshotPurpose::Diverged

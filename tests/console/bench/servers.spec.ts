@@ -3,8 +3,8 @@ import { expect, loaded, test } from '../support/test.ts';
 import { time, timeEveryPage } from './clicks.ts';
 
 const LISTS = [
-  { path: '/vps', list: 'servers', one: 'server', sought: 'pbx17' },
-  { path: '/partitions', list: 'customers', one: 'customer', sought: 'customer17' },
+  { path: '/servers', list: 'servers', one: 'server', sought: 'pbx17' },
+  { path: '/customers', list: 'customers', one: 'customer', sought: 'customer17' },
 ];
 
 /** The last first, so that the list or page is as before afterwards. */

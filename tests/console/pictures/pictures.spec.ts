@@ -11,15 +11,15 @@ const OWNER = { email: 'owner@example.net', password: 'three plain words here' }
 /** Each picture that needs no click: its name, its page, and a text that it must show. */
 const PAGES = [
   ['overview', '/', 'Would we survive each host?'],
-  ['server', '/vps/city-bank-pbx', '20 phones'],
-  ['server-recovery', '/vps/city-bank-pbx?part=recovery', 'Back up now'],
-  ['calls', '/vps/park-hotel-pbx?part=calls', /phone.s network/],
+  ['server', '/servers/city-bank-pbx', '20 phones'],
+  ['server-recovery', '/servers/city-bank-pbx?part=recovery', 'Back up now'],
+  ['calls', '/servers/park-hotel-pbx?part=calls', /phone.s network/],
   ['hosts', '/hosts', 'host3'],
   ['backups', '/backups', 'vault'],
   ['attacks', '/dashboard', 'Netherlands'],
   ['address', '/ip/10.77.0.67', 'blocked'],
   ['mail', '/settings/notifications', 'Encryption'],
-  ['customers', '/partitions', 'Park Hotel'],
+  ['customers', '/customers', 'Park Hotel'],
 ] as const;
 
 let demo: Demo;
@@ -51,7 +51,7 @@ async function setUp(): Promise<void> {
 test('the pictures show the demo before and after the death of a host', async ({ watch, request }) => {
   await setUp();
   await expect(await request.post('/api/v1/session', { data: OWNER, headers: ONCE })).toBeOK();
-  const page = await watch.open('/vps', {
+  const page = await watch.open('/servers', {
     storageState: await request.storageState(),
     viewport: { width: 1360, height: 820 },
   });

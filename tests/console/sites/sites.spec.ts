@@ -79,7 +79,7 @@ test('a site is paired, drills, takes over and gives the server back', async ({ 
 });
 
 test('an export is imported again, and a new repository shows its password once', async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const dialog = page.getByRole('dialog');
   const archive = await page.request.get('/api/v1/vps/pbx1/export', { headers: ONCE, timeout: 120_000 });
   const path = test.info().outputPath('pbx1.tar.zst');

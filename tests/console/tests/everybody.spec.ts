@@ -20,7 +20,7 @@ const PAGES = [
   { name: 'denylist', path: '/deny', heading: 'Denylist' },
   { name: 'allowlist', path: '/allow', heading: 'Allowlist' },
   { name: 'address', path: `/ip/${ATTACKED}`, heading: ATTACKED },
-  { name: 'servers', path: '/vps', heading: 'Servers' },
+  { name: 'servers', path: '/servers', heading: 'Servers' },
   { name: 'replication', path: '/replication', heading: 'Replication' },
   { name: 'backups', path: '/backups', heading: 'Backups' },
   { name: 'storage', path: '/storage', heading: 'Storage' },

@@ -69,7 +69,7 @@ test('a host can be excluded from protection, and taken back', async ({ watch })
 test('a test shows whether the telephone systems of a host are protected', EXTRA, async ({ watch }) => {
   // A host tests itself five minutes after its start, and refuses a second test meanwhile.
   watch.expectError(/status of 409/);
-  const page = await watch.open('/hosts?open=2');
+  const page = await watch.open('/hosts/2');
   await loaded(page);
   const wasTesting = await watchFor(page.locator('body'), /Testing…/);
   // With the keyboard, since the rows above move with each report.

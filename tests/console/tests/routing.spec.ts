@@ -7,7 +7,7 @@ import { expect, loaded, test } from '../support/test.ts';
 test('a server shows an address that does not lead to it, its forwards, and the price of a move', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const dialog = page.getByRole('dialog');
   const { host } = (await read(page, '/storage')).items[0];
   const at = '203.0.113.7';
@@ -47,7 +47,7 @@ test('a server shows an address that does not lead to it, its forwards, and the 
     .poll(() => sent)
     .toEqual([{ protocol: 'udp', ports: '10000-10199', at }, '/api/v1/vps/v1/forwards/udp:5062']);
 
-  await page.goto(`/hosts?open=${host.id}`);
+  await page.goto(`/hosts/${host.id}`);
   await loaded(page);
   await page.getByRole('button', { name: /^Drain/ }).click();
   await expect(dialog).toContainText(/pbx1:\s+The network LAN ends at each host.*new host’s address/s);

@@ -118,7 +118,7 @@ test(
 
     await page.route('**/api/v1/vps-batches/b1*', () => {});
     await gaps.getByRole('button', { name: 'Replicate now' }).click();
-    await expect(page).toHaveURL(/\/vps\?batch=b1$/);
+    await expect(page).toHaveURL(/\/servers\?batch=b1$/);
     expect(sent).toEqual([
       '/vps/clinic {"failover":"automatic"}',
       '/vps/shop {"failover":"automatic"}',

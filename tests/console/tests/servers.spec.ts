@@ -4,7 +4,7 @@ import { expect, test } from '../support/test.ts';
 test('a cluster without an engine service shows what is missing, and the command that brings it', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const { missing } = await read(page, '/templates');
   expect(missing.what).toContain('engine service');
   await expect(page.getByText('There is no server yet.')).toBeVisible();

@@ -114,7 +114,7 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
   // The stream of a dead machine neither ends nor says anything.
   let streams = 0;
   await page.route('**/api/v1/events?*', () => void (streams += 1));
-  await page.goto('/?range=1h');
+  await page.goto('/dashboard?range=1h');
   await expect(page.getByRole('list', { name: 'Hosts' })).toContainText('h9');
   await loaded(page);
 

@@ -55,7 +55,7 @@ test('a one-time password leads to the first administrator, who signs in with th
 });
 
 test('a colleague is invited to one partition, and sees nothing outside it', async ({ watch }) => {
-  const page = await watch.open('/partitions', asAna);
+  const page = await watch.open('/customers', asAna);
   await press(page, 'New customer');
   await fill(page, { Name: 'acme' });
   await press(page, 'Add');

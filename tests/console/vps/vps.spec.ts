@@ -53,7 +53,7 @@ async function runInTerminal(page: Page, line: string, output: string): Promise<
 }
 
 test('a clone gets the next free address and its choice about backups', async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const free = (await read(page, '/networks')).items[0].next_free_address;
   await choose(page, 'Clone', 'pbx1');
   await expect(dialog(page).getByLabel('Network').locator(':checked')).toHaveText('LAN - 10.77.0.0/24');
@@ -71,7 +71,7 @@ test('a clone gets the next free address and its choice about backups', async ({
 
 test('a MAC conflict names the other server', async ({ watch }) => {
   watch.expectError(/status of 409/);
-  const page = await watch.open('/vps/pbx2?part=network');
+  const page = await watch.open('/servers/pbx2?part=network');
   const { mac } = await read(page, '/vps/pbx1');
   await press(page, 'Change the MAC address');
   const field = dialog(page).getByRole('textbox', { name: 'MAC address' });
@@ -90,7 +90,7 @@ test('a MAC conflict names the other server', async ({ watch }) => {
 test('the edit dialog shows the pool of a server and its sizes; its processors and addresses can be changed', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps/pbx1?part=storage');
+  const page = await watch.open('/servers/pbx1?part=storage');
   const { pool, address: primary } = await read(page, '/vps/pbx1');
   await choose(page, 'Edit', 'pbx1');
   await expect(dialog(page).getByRole('term')).toHaveText(['Pool', 'Provisioned', 'In use', 'Exclusive']);
@@ -133,7 +133,7 @@ test('the edit dialog shows the pool of a server and its sizes; its processors a
 });
 
 test('a server keeps its row in the list through a rename and a move', async ({ watch }) => {
-  const page = await watch.open('/vps?sort=name');
+  const page = await watch.open('/servers?sort=name');
   await expect(servers(page)).toContainText(['pbx1', 'pbx2']);
   await loaded(page);
   // A handle stays with its element, so a row that is built again would fail below.
@@ -164,7 +164,7 @@ test('the search finds a customer, whose ticked servers are stopped and started 
   await page.keyboard.press('Control+k');
   await page.keyboard.type('system');
   await page.getByRole('option', { name: /^system\s*Customer/ }).click();
-  await expect(page).toHaveURL(/\/partitions\/system$/);
+  await expect(page).toHaveURL(/\/customers\/system$/);
   const row = servers(page).filter({ hasText: 'office' });
   const several = page.getByRole('group', { name: /selected$/ });
   await page.getByLabel('Select office').check();
@@ -188,7 +188,7 @@ test('two clicks lead to the servers without a copy, which the host sorts and se
     .getByRole('link', { name: 'Servers' })
     .click();
   await page.getByRole('link', { name: 'No replica 2' }).click();
-  await expect(page).toHaveURL(/\/vps\?only=no_copy$/);
+  await expect(page).toHaveURL(/\/servers\?only=no_copy$/);
   await expect(servers(page)).toHaveCount(2);
 
   const byHost = page.getByRole('columnheader', { name: 'Host' }).getByRole('link');
@@ -213,7 +213,7 @@ test(
   'a server without SIP says why its phones are unknown, and can get another check',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps/office');
+    const page = await watch.open('/servers/office');
     await expect(page.getByRole('region', { name: 'Service' })).toContainText(
       /Running\.\s+Phones and calls are unknown\..*has not answered SIP/s,
     );
@@ -327,10 +327,10 @@ test('the list of backups follows the chosen dataset, even if an earlier answer 
 test('the past shows a server and a run as they were, without live data and without actions', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const { as_of: before } = await read(page, '/vps');
   await write(page, 'PATCH', '/vps/office', { name: 'renamed' });
-  await page.goto(`/vps?at=${before}`);
+  await page.goto(`/servers?at=${before}`);
   await expect(servers(page).filter({ hasText: 'office' })).toBeVisible();
   await write(page, 'PATCH', '/vps/renamed', { name: 'office' });
   await expect(page.getByRole('columnheader', { name: 'Phones' })).toBeHidden();
@@ -344,9 +344,9 @@ test('the past shows a server and a run as they were, without live data and with
 });
 
 test('a server that has lost its jobs needs attention', async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   for (const job of ['offsite', 'nightly']) await write(page, 'DELETE', `/schedules/${job}`, {});
-  await page.goto(`/vps/${(await read(page, '/vps/pbx1')).id}?part=recovery`);
+  await page.goto(`/servers/${(await read(page, '/vps/pbx1')).id}?part=recovery`);
   await expect(page.getByText('No job replicates or backs up pbx1 any more.')).toBeVisible();
   await checkLooks(page, 'unprotected');
 });
@@ -354,7 +354,7 @@ test('a server that has lost its jobs needs attention', async ({ watch }) => {
 test('a file that is changed in the terminal comes back from a snapshot, by a download and by a rollback', async ({
   watch,
 }) => {
-  const page = await watch.open('/vps/pbx1?part=snapshots');
+  const page = await watch.open('/servers/pbx1?part=snapshots');
   await press(page, 'Upload a file');
   await dialog(page)
     .getByLabel('File', { exact: true })
@@ -402,7 +402,7 @@ test(
   'the terminal follows the window, gives a guest no link, and lets the keyboard leave',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps/pbx1?part=terminal');
+    const page = await watch.open('/servers/pbx1?part=terminal');
     await runInTerminal(
       page,
       String.raw`printf '\033]8;;https://example.com\007%s\033]8;;\007\n' $((1111 * 3))`,
@@ -426,7 +426,7 @@ test(
   'a restart ends the shell; a backup gives one file, and replaces the state of its server',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps/pbx1?part=terminal');
+    const page = await watch.open('/servers/pbx1?part=terminal');
     await write(page, 'PATCH', '/vps/pbx1', { grace_seconds: 2 });
     await runInTerminal(page, 'cat /etc/dialplan', 'it works');
     await press(page, 'Restart pbx1');
@@ -464,7 +464,7 @@ test(
   EXTRA,
   async ({ watch }, { outputDir }) => {
     watch.expectError(/status of 404/);
-    const page = await watch.open('/vps/pbx1?part=snapshots');
+    const page = await watch.open('/servers/pbx1?part=snapshots');
     await press(page, 'Download a file: good');
     await dialog(page).getByLabel('Path in the server').fill('/no/such/file');
     await press(page, 'Download');
@@ -514,7 +514,7 @@ test(
   'the accounts of a new telephone system stay in sight until they are confirmed',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps');
+    const page = await watch.open('/servers');
     const { id, address } = await read(page, '/vps/pbx1');
     // Only a template from Debian's mirror has accounts, so the test answers for the host.
     const created = {
@@ -544,7 +544,7 @@ test(
 );
 
 test('a server gets a limit and an allowed address', async ({ watch }) => {
-  const page = await watch.open('/vps/pbx1?part=limits');
+  const page = await watch.open('/servers/pbx1?part=limits');
   await press(page, 'Change the limits');
   await dialog(page).getByLabel('Processes').fill('2048');
   await submit(page, 'Save');
@@ -560,7 +560,7 @@ test('a server gets a limit and an allowed address', async ({ watch }) => {
 });
 
 test('a forged address leads from the dashboard to the button that allows it', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps/pbx1?part=terminal');
+  const page = await watch.open('/servers/pbx1?part=terminal');
   await runInTerminal(
     page,
     'ip address add 10.77.0.250/32 dev eth0; ping -c 1 -W 1 -I 10.77.0.250 10.77.0.1; echo $((7 * 11))th',
@@ -590,7 +590,7 @@ test(
   EXTRA,
   async ({ watch }) => {
     watch.expectError(/status of (401|409)/);
-    const page = await watch.open('/vps');
+    const page = await watch.open('/servers');
     const ben = { email: 'ben@example.com', password: 'seven herons on a wire' };
     await write(page, 'POST', '/partitions', { name: 'acme' });
     await write(page, 'POST', '/users', {
@@ -599,7 +599,7 @@ test(
       password: ben.password,
     });
     await write(page, 'POST', '/users', { ...ben, role: 'partition-admin', partitions: ['acme'] });
-    await page.goto('/partitions/acme?part=usage');
+    await page.goto('/customers/acme?part=usage');
     await press(page, 'Quotas of acme');
     await dialog(page).getByLabel('Servers').fill('1');
     await checkLooks(page, 'quota-form');
@@ -621,14 +621,14 @@ test(
     await submit(page, 'Create');
     await expect(servers(page).filter({ hasText: 'shop' })).toContainText('Stopped');
 
-    const customer = await watch.open('/partitions/acme', { storageState: { cookies: [], origins: [] } });
+    const customer = await watch.open('/customers/acme', { storageState: { cookies: [], origins: [] } });
     await customer.getByLabel('E-mail').fill(ben.email);
     await customer.getByLabel('Password', { exact: true }).fill(ben.password);
     await press(customer, 'Sign in');
     await expect(customer.getByRole('definition').first()).toHaveText('1 of 1');
     await expect(customer.getByRole('button', { name: 'Quotas of acme' })).toBeHidden();
     await checkLooks(customer, 'quotas');
-    await customer.goto('/vps/shop?part=network');
+    await customer.goto('/servers/shop?part=network');
     await press(customer, 'Add an address');
     await expect(dialog(customer)).toContainText('only the provider chooses one');
     await expect(dialog(customer).getByRole('textbox')).toHaveCount(0);
@@ -654,7 +654,7 @@ test(
       'Over quota: the quota of acme for servers is 1',
     );
 
-    await page.goto('/partitions/acme?part=usage');
+    await page.goto('/customers/acme?part=usage');
     await press(page, 'Quotas of acme');
     await dialog(page).getByLabel('Servers').fill('');
     await submit(page, 'Save');
@@ -663,7 +663,7 @@ test(
 );
 
 test('a network gets a VLAN, a range for its servers, and neighbours', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   for (const name of ['bank', 'clinic']) await write(page, 'POST', '/partitions', { name });
   await page.goto('/networks');
   await press(page, 'Add a network');
@@ -694,7 +694,7 @@ test(
   'a pool is added, grown and removed, and the overbooking decides what a host has left',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps');
+    const page = await watch.open('/servers');
     await page.goto('/storage');
     await press(page, 'Add a pool: host2');
     await expect(dialog(page).getByLabel('Location')).toHaveValue('loop');
@@ -731,10 +731,10 @@ test(
 );
 
 test('a deleted server comes back under another name', async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   await write(page, 'POST', '/vps?wait=60', { name: 'mistake', start: false });
   await write(page, 'DELETE', '/vps/mistake?wait=60', {});
-  await page.goto('/vps?q=again');
+  await page.goto('/servers?q=again');
   await expect(page.getByRole('table', { name: 'Deleted servers' })).toContainText('mistake');
   await checkLooks(page, 'deleted');
   await press(page, 'Bring mistake back');

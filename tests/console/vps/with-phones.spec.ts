@@ -65,14 +65,14 @@ test('an account leads to its messages, which come live and as a capture file', 
 });
 
 test('a frozen server leads from the dashboard to the button that restarts it', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps/desk?part=terminal');
+  const page = await watch.open('/servers/desk?part=terminal');
   await expect(page.getByLabel('Terminal input')).toBeFocused();
   await expect(page.getByText('Connected to desk as root.')).toBeVisible();
   await page.keyboard.insertText('kill -STOP $(pidof palisade) && echo $((7 * 11))th');
   await page.keyboard.press('Enter');
   await expect(page.locator('.xterm-rows')).toContainText('77th');
   await expect.poll(async () => (await read(page, '/vps/desk')).state).toBe('not_answering');
-  await page.goto('/vps');
+  await page.goto('/servers');
   await expect(row(page)).toContainText('Does not answer');
   await checkLooks(page, 'list-with-trouble');
   await page.goto('/');
@@ -119,12 +119,12 @@ test(
   'a server has graphs of its figures, and its host names its busiest processes',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps');
+    const page = await watch.open('/servers');
     // A point is written when its minute is over.
     await expect
       .poll(async () => (await read(page, '/vps/desk/history')).items, { timeout: 150_000 })
       .toContainEqual(expect.objectContaining({ phones: 3 }));
-    await page.goto('/vps/desk');
+    await page.goto('/servers/desk');
     const history = page.getByRole('region', { name: 'History' });
     await expect(history.getByRole('img')).toHaveCount(6);
     await expect(history.getByRole('img', { name: 'Phones: at most 3' })).toBeVisible();

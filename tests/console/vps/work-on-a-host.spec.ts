@@ -9,7 +9,7 @@ test(
   'a short cycle proposes the automatic failover, and a drained host gets its server back',
   EXTRA,
   async ({ watch }) => {
-    const page = await watch.open('/vps');
+    const page = await watch.open('/servers');
     const dialog = page.getByRole('dialog');
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
     const submit = async (name: string) => {
@@ -75,12 +75,12 @@ test(
 );
 
 test('a server is taken over, and its host gets it back', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   const dialog = page.getByRole('dialog');
   const depot = await read(page, '/vps/depot');
   const runsOn = (name: string) =>
     expect.poll(() => read(page, '/vps/depot')).toMatchObject({ state: 'running', host: { name } });
-  await page.goto('/vps/depot?part=recovery');
+  await page.goto('/servers/depot?part=recovery');
   await page
     .getByRole('button', { name: /^Take over/ })
     .first()

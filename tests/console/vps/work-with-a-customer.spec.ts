@@ -28,7 +28,7 @@ async function fromTheOffice(baseURL = '') {
 }
 
 test('the provider adds a customer with a working telephone system in one form', async ({ watch }) => {
-  const page = await watch.open('/partitions');
+  const page = await watch.open('/customers');
   await page.getByRole('button', { name: 'New customer' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Name').fill('Dental Care');
@@ -82,7 +82,7 @@ test('two clicks lead to a customer’s bad calls of today', async ({ watch }) =
 });
 
 test('an office can be unblocked with one click, and an attacker only after a warning', async ({ watch }) => {
-  const page = await watch.open('/partitions/dental-care');
+  const page = await watch.open('/customers/dental-care');
   const cause = { kind: 'attack', rule: 'bad-registrations', count: 10, victim: '10.77.0.9' };
   const block = { port: null, country: null, until: null, cause, outcome: 'blocked', can_unblock: true };
   for (const [offices, address] of [
@@ -107,7 +107,7 @@ test('an office can be unblocked with one click, and an attacker only after a wa
 
 test('the customer unblocks the office on a phone, for the own systems only', async ({ watch, baseURL }) => {
   watch.expectError(/status of 401/);
-  const provider = await watch.open('/partitions');
+  const provider = await watch.open('/customers');
   await write(provider, 'POST', '/blocks', { address: OFFICE, seconds: 3600, confirm: true });
   const page = await watch.open(link, {
     baseURL: await fromTheOffice(baseURL),
@@ -151,24 +151,24 @@ test('the customer unblocks the office on a phone, for the own systems only', as
         '/backups',
         '/users',
         '/roles',
-        '/partitions/dental-care',
+        '/customers/dental-care',
         '/account/tokens',
         '/audit',
         '/account',
-        '/vps/dental-care-pbx?part=attacks',
+        '/servers/dental-care-pbx?part=attacks',
       ]
     : []) {
     await page.goto(path);
     await checkLooks(page, `own${path.replace(/\W+/g, '-')}`);
   }
-  await page.goto('/vps/dental-care-pbx');
+  await page.goto('/servers/dental-care-pbx');
   await expect(page.getByRole('region', { name: 'Service' })).toContainText(
     /If host\d dies now, this server/,
   );
   await page.goto('/account');
   await page.getByLabel('Alerts about this customer’s servers').check();
   await expect.poll(() => read(page, '/me/notifications')).toMatchObject({ alerts: true });
-  await page.goto('/vps');
+  await page.goto('/servers');
   await page.getByRole('button', { name: 'More about Servers' }).click();
   await page.getByRole('button', { name: 'Create a server' }).click();
   await expect(page.getByRole('dialog').getByLabel('Network')).toHaveValue('LAN');
@@ -192,7 +192,7 @@ test('the provider suspends, resumes and removes the customer', EXTRA, async ({ 
   });
 
   const state = async () => (await read(page, '/vps/dental-care-pbx')).state;
-  await page.goto('/partitions/dental-care');
+  await page.goto('/customers/dental-care');
   const menu = page.getByRole('button', { name: 'More about dental-care', exact: true });
   await menu.click();
   await page.getByRole('button', { name: 'Suspend' }).click();

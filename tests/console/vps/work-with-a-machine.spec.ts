@@ -29,7 +29,7 @@ test('a machine is made from a raw disk, and its serial console takes keys', EXT
   disk.set([0x55, 0xaa], 510);
   writeFileSync(join(folder, 'echo.raw'), disk);
   chmodSync(folder, 0o755);
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   await write(page, 'POST', '/storage/pools', { host: 'host2', name: 'disks', kind: 'qcow2' });
   await expect.poll(async () => JSON.stringify(await read(page, '/storage'))).toContain('"disks"');
   await page.getByRole('button', { name: 'Create a server' }).click();
@@ -48,7 +48,7 @@ test('a machine is made from a raw disk, and its serial console takes keys', EXT
   await expect.poll(() => read(page, '/vps/appliance')).toMatchObject({ booted: true, firmware: 'bios' });
   rmSync(folder, { recursive: true });
 
-  await page.goto('/vps/appliance?part=terminal');
+  await page.goto('/servers/appliance?part=terminal');
   await expect(page.getByText('Connected to the serial console of appliance.')).toBeVisible();
   // The BIOS empties the port when it sets it up.
   await expect(async () => {
@@ -84,7 +84,7 @@ test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ w
     { cwd: folder, stdio: 'ignore' },
   );
   chmodSync(folder, 0o755);
-  const page = await watch.open('/vps');
+  const page = await watch.open('/servers');
   await write(page, 'POST', '/storage/pools', { host: 'host1', name: 'installed', kind: 'qcow2' });
   await expect.poll(async () => JSON.stringify(await read(page, '/storage'))).toContain('"installed"');
   await write(page, 'POST', '/images', { name: 'small', source: join(folder, 'small.iso'), host: 'host1' });
@@ -104,7 +104,7 @@ test('a machine boots from an ISO, and its screen takes keys', EXTRA, async ({ w
   await expect(dialog).toBeHidden();
   await expect.poll(() => read(page, '/vps/installed')).toMatchObject({ booted: true, iso: 'small' });
 
-  await page.goto('/vps/installed?part=screen');
+  await page.goto('/servers/installed?part=screen');
   await expect(page.getByText('Connected to the screen of installed.')).toBeVisible();
   const picture = () =>
     page

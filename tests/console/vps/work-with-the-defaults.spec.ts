@@ -27,7 +27,7 @@ test('the page Failover switches copies on, and a server then says what the deat
     .poll(async () => (await read(page, '/vps/pbx1')).survival.fate, { timeout: 120_000 })
     .toBe('fails_over');
 
-  await page.goto('/vps/pbx1?part=recovery');
+  await page.goto('/servers/pbx1?part=recovery');
   const own = page.getByRole('region', { name: 'If its host dies' });
   await expect(own).toContainText(
     /If host\d dies now, this server starts by itself on host\d.*Every 15 minutes/s,
@@ -55,13 +55,13 @@ test('the page Failover switches copies on, and a server then says what the deat
 });
 
 test('the German pages of servers and customers have no English sentence', EXTRA, async ({ watch }) => {
-  const page = await watch.open('/vps', { locale: 'de-DE' });
+  const page = await watch.open('/servers', { locale: 'de-DE' });
   const parts = 'overview attacks tasks phones calls recovery snapshots settings network limits'.split(' ');
   for (const path of [
-    '/vps',
-    ...parts.map((part) => `/vps/desk?part=${part}`),
-    '/partitions',
-    '/partitions/system',
+    '/servers',
+    ...parts.map((part) => `/servers/desk?part=${part}`),
+    '/customers',
+    '/customers/system',
   ]) {
     await page.goto(path);
     await loaded(page);

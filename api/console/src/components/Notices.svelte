@@ -83,8 +83,8 @@
             hosts={notice.hosts.map(({ id }) => id)}
           />{/if}
         <span>{words.cluster.silentMore}</span>
-        {#if may('vps.read') && route.path !== '/vps'}
-          {#each notice.hosts as { id, name } (id)}<a href="/vps?host={id}">
+        {#if may('vps.read') && route.path !== '/servers'}
+          {#each notice.hosts as { id, name } (id)}<a href="/servers?host={id}">
               {words.cluster.itsServers(name)}
             </a>{/each}
         {/if}

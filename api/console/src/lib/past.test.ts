@@ -20,7 +20,7 @@ test('a user who reaches only some partitions gets the past of the protection al
     false,
     false,
   ]);
-  expect(['/', '/vps/1', '/users'].map((path) => pageHasPast(path, false))).toEqual([true, false, false]);
+  expect(['/', '/servers/1', '/users'].map((path) => pageHasPast(path, false))).toEqual([true, false, false]);
 });
 
 test('pages of live data show the present to everybody', () => {

@@ -16,7 +16,7 @@ export function hasPast(url: string, reachesAll: boolean): boolean {
 const PROTECTION_PAGES =
   /^\/(?:$|dashboard|attacks|blocks|deny|allow|partners|ip|hosts|events|audit|settings\/(?:firewall|endpoints|feeds|license))/;
 const PARTITIONED_PAGES =
-  /^\/(?:vps|alerts|tasks|backups|storage|networks|images|sites|replication|partitions|users|roles|account\/tokens)/;
+  /^\/(?:servers|alerts|tasks|backups|storage|networks|images|sites|replication|customers|users|roles|account\/tokens)/;
 
 /** Whether the page at this path can show the past. */
 export function pageHasPast(path: string, reachesAll: boolean): boolean {

@@ -7,17 +7,17 @@ test('a customer is shown by his display name, and a server with its customer', 
   expect(customerFound({ name: 'city-bank', display_name: 'City Bank' })).toEqual({
     name: 'City Bank',
     about: 'Customer city-bank',
-    href: '/partitions/city-bank',
+    href: '/customers/city-bank',
   });
   expect(serverFound(server(), 'acm')).toMatchObject({
     about: expect.stringMatching(/^acme/),
-    href: '/vps/v1',
+    href: '/servers/v1',
   });
 });
 
 test('an account leads to its phone, and an address to the system that its phones use', () => {
   const phones = [phone({ account: 'a&b' }), phone(), phone({ server: null, system: '192.0.2.9' })];
-  expect(phonesFound(phones, 'a&').map(({ href }) => href)).toEqual(['/vps/v1?phone=a%26b']);
+  expect(phonesFound(phones, 'a&').map(({ href }) => href)).toEqual(['/servers/v1?phone=a%26b']);
   expect(phonesFound(phones, '203.0.113.7').map(({ about }) => about)).toEqual([
     '2 phones of pbx1',
     '1 phone of 192.0.2.9',
@@ -38,7 +38,7 @@ test('an extension and a number lead to their calls, but an address does not', (
   const found = (wanted: string) =>
     callsFound({ items: [phone({ account: '104' })], failing: [] }, wanted).map(({ href }) => href);
   expect(['104', '+49 30', '192.0.2.1'].map(found)).toEqual([
-    ['/vps/v1?part=calls&account=104', '/calls?number=104'],
+    ['/servers/v1?part=calls&account=104', '/calls?number=104'],
     ['/calls?number=%2B49+30'],
     [],
   ]);

@@ -21,7 +21,7 @@ export const customerFound = ({
 }: Pick<Partition, 'name' | 'display_name'>): Target => ({
   name: visible(shown ?? name),
   about: words.palette.customer(name),
-  href: `/partitions/${encodeURIComponent(name)}`,
+  href: `/customers/${encodeURIComponent(name)}`,
 });
 
 /** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
@@ -30,7 +30,7 @@ export function serverFound({ id, name, partition, address, nics }: Vps, wanted:
   return {
     name,
     about: [partition, typed?.address ?? address].filter(Boolean).join(' · '),
-    href: `/vps/${id}`,
+    href: `/servers/${id}`,
   };
 }
 
@@ -52,7 +52,7 @@ export function phonesFound(phones: readonly Phone[], wanted: string): Target[] 
   const counts = new Map<string, number>();
   for (const { account, address, server, system } of phones) {
     const where = server?.name ?? system;
-    const page = server === null ? `/ip/${system}` : `/vps/${server.id}`;
+    const page = server === null ? `/ip/${system}` : `/servers/${server.id}`;
     if (account.toLowerCase().includes(wanted)) {
       const href = `${page}?phone=${encodeURIComponent(account)}`;
       found.set(href, { name: visible(account), about: words.palette.account(where, address), href });
@@ -72,7 +72,7 @@ export function failingFound(failing: readonly FailingAccount[], wanted: string)
   for (const { account, address, server, system, stranger } of failing) {
     if (stranger ? account.toLowerCase() !== wanted : !`${account} ${address}`.toLowerCase().includes(wanted))
       continue;
-    const href = `${server === null ? `/ip/${system}` : `/vps/${server.id}`}?phone=${encodeURIComponent(account)}`;
+    const href = `${server === null ? `/ip/${system}` : `/servers/${server.id}`}?phone=${encodeURIComponent(account)}`;
     found.set(href, { name: words.palette.failing(visible(account)), about: server?.name ?? system, href });
   }
   return [...found.values()];

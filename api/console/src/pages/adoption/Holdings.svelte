@@ -48,7 +48,7 @@
           {@const isNew = held.has_volume && !held.known}
           <tr>
             <th scope="row" class="wide">
-              {#if held.known}<a href="/vps/{held.id}"><strong>{held.name}</strong></a>{:else}<strong>
+              {#if held.known}<a href="/servers/{held.id}"><strong>{held.name}</strong></a>{:else}<strong>
                   <bdi>{held.name}</bdi>
                 </strong>{/if}
               <div class="dim small">

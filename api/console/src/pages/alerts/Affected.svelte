@@ -30,7 +30,7 @@
       <tbody>
         {#each shown as one (one.server.id)}
           <tr>
-            <th scope="row"><a href="/vps/{one.server.id}">{one.server.name}</a></th>
+            <th scope="row"><a href="/servers/{one.server.id}">{one.server.name}</a></th>
             <td class="dim side">{visible(one.partition_display_name ?? one.partition)}</td>
             {#if isFated}<td data-fate={one.fate}>{fateOf(one)}</td>{/if}
             {#if hasPoints}

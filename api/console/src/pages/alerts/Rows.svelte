@@ -56,7 +56,7 @@
         <p class="dim small">
           {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
           {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
-              href="/vps?customer={encodeURIComponent(alert.partition)}"
+              href="/servers?customer={encodeURIComponent(alert.partition)}"
             >
               {say.customer(escapeInvisible(alert.affected[0]?.partition_display_name ?? alert.partition))}
             </a>{/if}

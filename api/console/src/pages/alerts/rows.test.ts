@@ -8,7 +8,7 @@ const host = { id: '1', name: 'host1' };
 test('alike alerts share a row, which leads to all their servers', () => {
   const rows = rowsOf([...'abcde'].map((name) => alert('server-silent', 'server', name)));
   expect(rows.map(({ what, link }) => [what, link?.href])).toEqual([
-    ['a, b, c, and 2 more do not answer.', '/vps?alert=server-silent'],
+    ['a, b, c, and 2 more do not answer.', '/servers?alert=server-silent'],
   ]);
 });
 
@@ -17,7 +17,10 @@ test('a silenced alert has its own row, after the others', () => {
     alert('late-copy', 'server', 'a', { silenced_until: '2026-01-02T04:00:00Z' }),
     alert('late-copy', 'server', 'b'),
   ]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps/b?part=recovery', '/vps/a?part=recovery']);
+  expect(rows.map(({ link }) => link?.href)).toEqual([
+    '/servers/b?part=recovery',
+    '/servers/a?part=recovery',
+  ]);
 });
 
 test('each dead host leads to its servers, or to itself if it has none', () => {
@@ -25,7 +28,7 @@ test('each dead host leads to its servers, or to itself if it has none', () => {
     alert('host-inactive', 'host', '1', { servers: [{ id: 'v1', name: 'pbx1' }] }),
     alert('host-inactive', 'host', '2'),
   ]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts/2']);
+  expect(rows.map(({ link }) => link?.href)).toEqual(['/servers?host=1', '/hosts/2']);
 });
 
 test('a held failover leads to the servers of its host, and a stuck drain to its progress', () => {
@@ -35,7 +38,7 @@ test('a held failover leads to the servers of its host, and a stuck drain to its
     alert('drain-stuck', 'host', '2', { servers }),
     alert('drain-stuck', 'host', '3', { servers }),
   ]);
-  expect(rows.map(({ link }) => link?.href)).toEqual(['/vps?host=1', '/hosts/2', '/hosts/3']);
+  expect(rows.map(({ link }) => link?.href)).toEqual(['/servers?host=1', '/hosts/2', '/hosts/3']);
 });
 
 test('pools, jobs and named systems lead to their pages', () => {
@@ -120,10 +123,10 @@ test('limits lead to their pages, and a server whose phones get no response has 
     alert('system-silent', 'server', 'a'),
   ]);
   expect(rows.map(({ link }) => link?.href)).toEqual([
-    '/vps/a?part=storage',
-    '/vps/a?part=limits',
+    '/servers/a?part=storage',
+    '/servers/a?part=limits',
     '/sites/east',
-    '/vps/a',
+    '/servers/a',
   ]);
   expect(rows[3]?.what).toBe('Phones of a get no response.');
 });

@@ -202,15 +202,15 @@ function placeOf({ kind, subject, host, servers }: Alert, isOne: boolean): Place
     case 'host':
       if (kind === 'engines-down') return ['pools', isOne ? `/storage?host=${id}` : '/storage'];
       if (kind === 'drain-stuck') return ['drain', `/hosts/${id}`];
-      if (isAboutLostServers({ kind, servers })) return ['itsServers', `/vps?host=${id}`];
+      if (isAboutLostServers({ kind, servers })) return ['itsServers', `/servers?host=${id}`];
       return [
         kind === 'unprotected' || kind === 'untested' ? 'test' : 'hosts',
         isOne ? `/hosts/${id}` : '/hosts',
       ];
     case 'server': {
-      if (!isOne) return ['servers', `/vps?alert=${encodeURIComponent(kind)}`];
+      if (!isOne) return ['servers', `/servers?alert=${encodeURIComponent(kind)}`];
       const tab = Object.hasOwn(TABS, kind) ? TABS[kind] : undefined;
-      return tab === undefined ? ['server', `/vps/${id}`] : [tab[0], `/vps/${id}?part=${tab[1]}`];
+      return tab === undefined ? ['server', `/servers/${id}`] : [tab[0], `/servers/${id}?part=${tab[1]}`];
     }
     case 'system':
       return isOne && isAddress(subject.id)

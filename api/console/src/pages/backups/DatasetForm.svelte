@@ -83,7 +83,6 @@
       variables: wish.hasNewKeys ? variablesOf(kind, keys) : undefined,
       password: wish.password || (made ?? undefined),
       with_state: wish.withState,
-      // A cluster with an older host takes the rest without it.
       never_delete: wish.neverDelete === wishOf(dataset).neverDelete ? undefined : wish.neverDelete,
     };
   }

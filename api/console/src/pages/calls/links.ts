@@ -12,5 +12,5 @@ export const scopeOf = ({ server, system }: Pick<Phone, 'server' | 'system'>): S
 export function callsPage({ vps, system }: Scope, view: Params = {}): string {
   return vps === undefined
     ? `/calls${query({ system, ...view })}`
-    : `/vps/${vps}${query({ part: 'calls', ...view })}`;
+    : `/servers/${vps}${query({ part: 'calls', ...view })}`;
 }

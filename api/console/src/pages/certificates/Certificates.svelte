@@ -86,7 +86,7 @@
             {#if own.problem !== null}<div class="dim small"><HostText text={own.problem} /></div>{/if}
           </th>
           <td data-label={say.owner}>
-            {#if own.vps === null}{say.console}{:else}<a class="nowrap" href="/vps/{own.vps}">
+            {#if own.vps === null}{say.console}{:else}<a class="nowrap" href="/servers/{own.vps}">
                 {own.vps}
               </a>{/if}
           </td>

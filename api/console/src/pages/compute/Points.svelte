@@ -85,7 +85,7 @@
       <tr>
         {#if isMixed}
           <td class="wide">
-            {#if point.vps_exists}<a href="/vps/{point.vps.id}?part=recovery">
+            {#if point.vps_exists}<a href="/servers/{point.vps.id}?part=recovery">
                 {point.vps.name}
               </a>{:else}{point.vps.name} <span class="dim">{say.deleted}</span>{/if}
           </td>

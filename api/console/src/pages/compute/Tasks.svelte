@@ -69,7 +69,7 @@
             <th scope="row" class="wide">
               {kindOf(task)}
               <strong>
-                {#if vps === null && task.vps && task.kind !== 'delete'}<a href="/vps/{task.vps.id}">
+                {#if vps === null && task.vps && task.kind !== 'delete'}<a href="/servers/{task.vps.id}">
                     {task.vps.name}
                   </a>{:else}{subjectOf(task)}{/if}
               </strong>

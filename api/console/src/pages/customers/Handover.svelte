@@ -35,7 +35,7 @@
   }
 
   function close(): void {
-    if (may('vps.read')) route.go(`/partitions/${name}`);
+    if (may('vps.read')) route.go(`/customers/${name}`);
     onclose();
   }
 </script>

@@ -19,7 +19,7 @@
 <ul aria-label={label}>
   {#each drain as { vps, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (vps)}
     <li>
-      <a href="/vps/{vps}">{name}</a>
+      <a href="/servers/{vps}">{name}</a>
       <div>
         <span data-state={state}>{say.states[state]}</span>
         <span class="dim">

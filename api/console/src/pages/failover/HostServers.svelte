@@ -43,13 +43,13 @@
       <h2 {id}>{say.title}</h2>
       <p>
         {say.here(here)}
-        {#if here > 0}<a href="/vps?host={host.id}">{say.seeThem}</a>.{/if}
+        {#if here > 0}<a href="/servers?host={host.id}">{say.seeThem}</a>.{/if}
         {#if away > 0 && !draining}{say.movedAway(away)}{/if}
         {#if draining}{here + dependents.length > 0 ? say.draining : say.drained}{/if}
         {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
       {#each draining ? dependents : [] as { vps, name, code, address } (vps)}
-        <p><a href="/vps/{vps}/network">{name}</a> {say.depends[code](address)}</p>
+        <p><a href="/servers/{vps}/network">{name}</a> {say.depends[code](address)}</p>
       {/each}
       {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
       {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>

@@ -52,7 +52,7 @@
     <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
     <ul>
       {#each answer.skipped as { vps, name, ...failure } (vps)}<li>
-          <a href="/vps/{vps}"><strong>{name}</strong></a>
+          <a href="/servers/{vps}"><strong>{name}</strong></a>
           <Reason {...reasonOf(failure)} />
         </li>{/each}
     </ul>

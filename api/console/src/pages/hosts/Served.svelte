@@ -12,8 +12,8 @@
   <div class="dim">{usage === undefined ? '–' : say.servers(0)}</div>
 {:else}
   {@const { servers, down, phones, unknown } = usage.health}
-  <a href="/vps?host={usage.host.id}">{say.servers(servers)}</a>
-  {#if down > 0}<a class="bad" href="/vps?host={usage.host.id}&only=down">{say.down(down)}</a>
+  <a href="/servers?host={usage.host.id}">{say.servers(servers)}</a>
+  {#if down > 0}<a class="bad" href="/servers?host={usage.host.id}&only=down">{say.down(down)}</a>
   {:else if phones > 0}<div class="dim small">{unknown > 0 ? '≥ ' : ''}{say.phones(phones)}</div>{/if}
 {/if}
 

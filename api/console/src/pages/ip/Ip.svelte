@@ -115,7 +115,7 @@
         {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
         {#if it.server !== null && route.at === null && may('vps.read')}<a
             class="button"
-            href="/vps/{encodeURIComponent(it.server.name)}"
+            href="/servers/{encodeURIComponent(it.server.name)}"
           >
             {words.ip.openServer}
           </a>{/if}

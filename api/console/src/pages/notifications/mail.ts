@@ -76,7 +76,7 @@ function oauthOf({ signIn, tenant, client_id, token_url }: ServerFields) {
   };
 }
 
-/** The body of `PUT /mail/server`. An older cluster refuses `oauth` and `ehlo_name`, so they are sent only if they are set. */
+/** The body of `PUT /mail/server`. */
 export function serverRequest(fields: ServerFields) {
   const { signIn, encryption, host, port, user, password, from, ehlo_name } = fields;
   const account = signIn === 'none' ? { user: '', password: null } : { user, password: password || null };

@@ -73,7 +73,7 @@
                 </span>
               </th>
               {#if vps === undefined}<td class="names">
-                  {#each servers.slice(0, NAMED) as [id, name] (id)}<a href="/vps/{id}?part=timeline">
+                  {#each servers.slice(0, NAMED) as [id, name] (id)}<a href="/servers/{id}?part=timeline">
                       {name}
                     </a>{/each}
                   {servers.length > NAMED ? say.more(servers.length - NAMED) : ''}

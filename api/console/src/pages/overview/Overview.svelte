@@ -73,7 +73,7 @@
     : say.size(value.health.servers, value.customers, hosts.cluster.hosts.length)}
 >
   {#if maySetUp && value?.health.servers === 0}<a href="/setup">{say.firstRun}</a>{/if}
-  {#if isNow && may('partition.edit') && value?.customers === 0}<a href="/partitions">
+  {#if isNow && may('partition.edit') && value?.customers === 0}<a href="/customers">
       {say.firstCustomer}
     </a>{/if}
 </Head>

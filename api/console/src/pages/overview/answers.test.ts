@@ -48,7 +48,7 @@ test('each answer is that of the host, and has the list that proves it', () => {
     'backups Yes',
     'alerts Not known',
   ]);
-  expect(all[1]?.troubles).toEqual([['2 servers have no replica', '/vps?only=no_copy']]);
+  expect(all[1]?.troubles).toEqual([['2 servers have no replica', '/servers?only=no_copy']]);
 });
 
 test('messages that wait are a trouble, and lead to the outbox', () => {

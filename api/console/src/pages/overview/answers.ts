@@ -59,9 +59,9 @@ function phones(
   const calls = health.calls + sum(systems.map((one) => one.calls));
   const cutOff = new Set(open.filter(({ kind }) => CUT_OFF.test(kind)).map(({ subject }) => subject.id));
   const troubles = [
-    ...counted(health.down, say.down, '/vps?only=down'),
-    ...counted(customers, say.customersDown, '/partitions?only=trouble'),
-    ...counted(health.failing, say.failing, '/vps?only=trouble'),
+    ...counted(health.down, say.down, '/servers?only=down'),
+    ...counted(customers, say.customersDown, '/customers?only=trouble'),
+    ...counted(health.failing, say.failing, '/servers?only=trouble'),
     ...when(working < checked, say.systems(working, checked), SYSTEMS),
     ...counted(cutOff.size, say.cutOff, '/alerts'),
     ...counted(health.bad_calls, say.badCalls, '/calls?show=bad'),
@@ -69,8 +69,10 @@ function phones(
   const isEmpty = on + systems.length === 0;
   const [tone, text] = verdictOf(answers.phones, health.servers === 0 ? say.noServer : say.noneRuns);
   const next = (): Answer['next'] => {
-    if (broken + health.bad_calls > 0) return [say.seeTrouble, '/vps?only=trouble'];
-    return working < checked || (on === 0 && !isEmpty) ? [say.seeSystems, SYSTEMS] : [say.seeServers, '/vps'];
+    if (broken + health.bad_calls > 0) return [say.seeTrouble, '/servers?only=trouble'];
+    return working < checked || (on === 0 && !isEmpty)
+      ? [say.seeSystems, SYSTEMS]
+      : [say.seeServers, '/servers'];
   };
   const facts = [
     ...when(isEmpty, say.noPhones),
@@ -95,7 +97,7 @@ function hosts({ answers, hosts, health, survives }: Overview): Answer {
   const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
   const isEmpty = health.servers === 0;
   const troubles = [
-    ...counted(all('no_copy'), say.noCopy, '/vps?only=no_copy'),
+    ...counted(all('no_copy'), say.noCopy, '/servers?only=no_copy'),
     ...counted(all('need_a_person'), say.needPerson, '/recovery'),
     ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), say.noMajority, '/cluster'),
   ];
@@ -111,8 +113,8 @@ function hosts({ answers, hosts, health, survives }: Overview): Answer {
 function backups({ answers, backups, health, gaps }: Overview): Answer {
   const say = words.overview;
   const troubles = [
-    ...counted(backups.no_backup, say.noBackup, '/vps?only=no_backup'),
-    ...counted(backups.late, say.late, '/vps?sort=-backup'),
+    ...counted(backups.no_backup, say.noBackup, '/servers?only=no_backup'),
+    ...counted(backups.late, say.late, '/servers?sort=-backup'),
     ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, say.proofFailed, '/recovery'),
   ];
   return {

@@ -44,7 +44,7 @@
     <Act
       kind="item"
       label={words.access.removeNamed(name)}
-      onclick={async () => (await remove(name)) && route.go('/partitions')}
+      onclick={async () => (await remove(name)) && route.go('/customers')}
     >
       {words.access.remove}
     </Act>

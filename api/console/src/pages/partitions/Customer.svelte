@@ -24,7 +24,7 @@
   import Usage from './Usage.svelte';
 
   const say = words.partitions;
-  const typed = $derived(/^\/partitions\/([^/]+)$/.exec(route.path)?.[1]);
+  const typed = $derived(/^\/customers\/([^/]+)$/.exec(route.path)?.[1]);
   const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), {
     isBusy: ({ state }) => state === 'removing',
   });
@@ -127,5 +127,5 @@
       onclose={() => (editing = false)}
     />{/if}
 {:else if customer.problem !== null}
-  <p><a href="/partitions">{words.titles.customers}</a></p>
+  <p><a href="/customers">{words.titles.customers}</a></p>
 {/if}

@@ -69,7 +69,7 @@
 </div>
 {#if list === null || customers.problem !== null}<Loading of={customers} />{/if}
 {#if list?.total === 0}
-  <p>{words.blocks.nothing} <a href="/partitions">{words.blocks.clear}</a></p>
+  <p>{words.blocks.nothing} <a href="/customers">{words.blocks.clear}</a></p>
 {:else if list !== null}
   <table class="rows" aria-label={words.titles.customers} aria-busy={customers.isStale}>
     <thead>

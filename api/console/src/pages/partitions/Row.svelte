@@ -27,7 +27,7 @@
 <tr>
   <th scope="row" class="wide">
     <strong>
-      {#if may('vps.read')}<a href="/partitions/{name}"><bdi>{title}</bdi></a>{:else}<bdi>{title}</bdi>{/if}
+      {#if may('vps.read')}<a href="/customers/{name}"><bdi>{title}</bdi></a>{:else}<bdi>{title}</bdi>{/if}
     </strong>
     {#if name === 'system'}<span class="dim small">{say.system}</span>{/if}
   </th>
@@ -39,7 +39,7 @@
       </td>
     {/each}
     <td class="number" data-label={words.titles.servers}>
-      <a class="quiet" href="/vps?customer={name}">{formatNumber(health.servers)}</a>
+      <a class="quiet" href="/servers?customer={name}">{formatNumber(health.servers)}</a>
     </td>
   {/if}
   <td class="number" data-label={words.titles.users}>

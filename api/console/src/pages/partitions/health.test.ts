@@ -28,6 +28,6 @@ test('a gap leads to the servers that have it', () => {
   expect(gapOf('acme', health())).toBeNull();
   expect(gapOf('acme', health({ safe: false, no_copy: 1, no_backup: 2 }))).toEqual({
     text: '1 without a replica',
-    href: '/vps?customer=acme&only=no_copy',
+    href: '/servers?customer=acme&only=no_copy',
   });
 });

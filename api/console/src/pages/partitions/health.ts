@@ -39,7 +39,7 @@ export function counted(health: Health, what: 'phones' | 'calls'): string {
 /** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */
 export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
   const say = words.partitions.health;
-  const gap = (text: string, view = {}) => ({ text, href: `/vps${query({ customer, ...view })}` });
+  const gap = (text: string, view = {}) => ({ text, href: `/servers${query({ customer, ...view })}` });
   if (health.no_copy > 0) return gap(say.noCopy(health.no_copy), { only: 'no_copy' });
   if (health.not_failing_over > 0) return gap(say.noFailover(health.not_failing_over));
   if (health.no_backup > 0) return gap(say.noBackup(health.no_backup), { only: 'no_backup' });
@@ -47,4 +47,4 @@ export function gapOf(customer: string, health: Health): { text: string; href: s
 }
 
 export const badCallsOfToday = (customer: string): string =>
-  `/partitions/${customer}?part=calls&show=bad&range=today`;
+  `/customers/${customer}?part=calls&show=bad&range=today`;

@@ -90,7 +90,7 @@ export const failoverOf = ({ failover, every }: Wish) =>
 /** In seconds: what the hosts use if the job sets no age. */
 export const usualMaxAge = ({ every }: Wish): number => 2 * every * 60 + 3600;
 
-/** Only what differs from `before`: a cluster with an older host refuses these members. */
+/** Only what differs from `before`, so that another user's change of the rest stays. */
 export function failover(wish: Wish, before: Wish, kind: Job['kind']) {
   if (kind === 'backup' || isToSite(wish)) return {};
   const mode = failoverOf(wish);

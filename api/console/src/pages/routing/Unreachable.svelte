@@ -25,7 +25,7 @@
     <Item severity="critical" {what} {advice}>
       {#snippet actions()}
         {#if vps.forwards.some(({ at }) => at === address)}
-          <a class="button" href="/vps/{vps.id}?part=network">{say.toForwards}</a>
+          <a class="button" href="/servers/{vps.id}?part=network">{say.toForwards}</a>
         {/if}
         {#if isProvider()}
           <a class="button" href="/networks">{say.toNetworks}</a>

@@ -30,7 +30,7 @@
       {#each shown as host (host.id)}
         <tr>
           <th scope="row">
-            <a href="/vps?host={encodeURIComponent(host.id)}">{visible(host.name)}</a>
+            <a href="/servers?host={encodeURIComponent(host.id)}">{visible(host.name)}</a>
             {#if host.switched_off.length > 0}<span class="dim small">
                 {say.switchedOff(host.switched_off.length)}
               </span>{/if}

@@ -65,7 +65,7 @@ export async function copyNow(verb: 'replicate' | 'backup', names: readonly stri
   const batch = await attempt(verb, () =>
     api.write<Batch>('POST', '/vps-batches', { action: verb, vps: names }),
   );
-  if (batch !== null) route.go(`/vps?batch=${batch.id}`);
+  if (batch !== null) route.go(`/servers?batch=${batch.id}`);
 }
 
 /** It asks first, since a person may have chosen the present settings. */

@@ -16,7 +16,7 @@ export type Remedy =
 const MAX_ADDRESSES = 3;
 
 export const serverPage = (name: string, part = 'recovery'): string =>
-  `/vps/${encodeURIComponent(name)}?part=${part}`;
+  `/servers/${encodeURIComponent(name)}?part=${part}`;
 
 export const hasServers = ({ hosts }: Pick<Readiness, 'hosts'>): boolean =>
   hosts.some(({ servers }) => servers.length > 0);
@@ -110,15 +110,15 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return link('networks', '/networks');
     case 'hook_limit':
     case 'standby_unfit':
-      return link('servers', '/vps');
+      return link('servers', '/servers');
     case 'forward_at_host':
       return only !== undefined && second === undefined
         ? link('forwards', serverPage(only, 'network'))
-        : link('servers', '/vps');
+        : link('servers', '/servers');
     case 'held':
       return only !== undefined && second === undefined
         ? link('tasks', serverPage(only, 'tasks'))
-        : link('servers', '/vps');
+        : link('servers', '/servers');
     case 'no_mail_server':
       return link('mail', '/settings/notifications');
     case 'no_recipient':

@@ -67,9 +67,9 @@
           {:else if phone.server === null}
             <td><Address address={phone.system} /></td><td></td>
           {:else}
-            <td><a href="/vps/{phone.server.id}">{phone.server.name}</a></td>
+            <td><a href="/servers/{phone.server.id}">{phone.server.name}</a></td>
             <td data-label={say.customer}>
-              <a href="/vps?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a>
+              <a href="/servers?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a>
             </td>
           {/if}
           <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>

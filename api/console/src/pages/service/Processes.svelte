@@ -41,7 +41,7 @@
         <tr>
           <th scope="row" class="wide">
             <bdi class="mono">{visible(name)}</bdi>
-            {#if server}<a href="/vps/{server.id}">{server.name}</a>{/if}
+            {#if server}<a href="/servers/{server.id}">{server.name}</a>{/if}
           </th>
           <td class="number" data-label="PID">{id}</td>
           <td class="number" data-label="CPU">{decimal(cpu)} %</td>

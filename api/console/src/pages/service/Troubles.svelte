@@ -96,7 +96,9 @@
             {say.failsOver(vps.failover.not_before && shortTime(vps.failover.not_before, clock.now))}
           </p>{/if}
         {#snippet actions()}
-          {#if !canBeTakenOver(vps)}<a class="button" href="/vps/{vps.id}?part=recovery">{say.toBackups}</a>
+          {#if !canBeTakenOver(vps)}<a class="button" href="/servers/{vps.id}?part=recovery">
+              {say.toBackups}
+            </a>
           {:else if mayAct('vps.takeover')}<Act
               kind="main"
               {refused}
@@ -188,7 +190,9 @@
             >
               {say.moreMemory}
             </Act>{/if}
-          {#if mayAct('vps.enter')}<a class="button" href="/vps/{vps.id}?part=output">{say.allOutput}</a>{/if}
+          {#if mayAct('vps.enter')}<a class="button" href="/servers/{vps.id}?part=output">
+              {say.allOutput}
+            </a>{/if}
           {@render silence('server-keeps-ending', what)}
         {/snippet}
       </Item>

@@ -36,7 +36,7 @@
 
   const facts = $derived(found.value);
   const settings = $derived(current.value);
-  /** An older host does not say what it found. */
+  /** The steps also work if the host fails to say what it found. */
   const ready = $derived(settings !== null && (facts !== null || found.problem !== null));
   const steps = $derived(stepsWith(facts, may));
   const step = $derived(steps.find((name) => name === route.params.get('step')) ?? 'phones');

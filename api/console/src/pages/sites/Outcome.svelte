@@ -44,7 +44,7 @@
       <p>{say.changed}</p>
       <ul>
         {#each answer.changes as change (change.vps.id)}<li>
-            <a href="/vps/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a>
+            <a href="/servers/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a>
             {differences(change)}
           </li>{/each}
       </ul>

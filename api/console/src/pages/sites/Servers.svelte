@@ -69,14 +69,14 @@
           {@const name = visible(server.name)}
           <tr>
             <th scope="row" class="wide">
-              {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/vps/{server.id}">
+              {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/servers/{server.id}">
                   <strong>{name}</strong>
                 </a>{/if}
               {#if server.customer}<div class="dim small"><bdi>{visible(server.customer)}</bdi></div>{/if}
               {#if server.points !== null}<div class="dim small">{say.points(server.points)}</div>{/if}
             </th>
             <td class="wide" data-label={say.runs}>
-              {#if server.running_as !== null}<a href="/vps/{server.id}">
+              {#if server.running_as !== null}<a href="/servers/{server.id}">
                   {say.runsHereAs(server.running_as)}
                 </a>
               {:else if server.taken_over}<span class="warn">{say.runsAt(site.name)}</span>

@@ -53,8 +53,6 @@
     return {
       ...wish,
       name: wish.name.trim(),
-      // An older cluster refuses this member, even as false.
-      routed: wish.routed || undefined,
       on_move: isTunnelled ? undefined : given(wish.on_move),
       bridge: hasNoBridge ? undefined : given(wish.bridge),
       vlan: hasNoBridge || given(wish.vlan) === undefined ? undefined : whole('vlan', wish.vlan, 1, 4094),

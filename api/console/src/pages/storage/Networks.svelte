@@ -148,7 +148,9 @@
               <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
             {/if}
           </td>
-          <td class="nowrap"><a href="/vps?q={encodeURIComponent(name)}">{shared.servers(servers)}</a></td>
+          <td class="nowrap">
+            <a href="/servers?q={encodeURIComponent(name)}">{shared.servers(servers)}</a>
+          </td>
           <td data-label={say.nextFree}>
             <span class="mono">{network.next_free_address ?? say.full}</span>
           </td>

@@ -24,7 +24,7 @@ export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
   };
 }
 
-/** Only what differs, so that another user's change of the rest stays. An older cluster also refuses these members. */
+/** Only what differs, so that another user's change of the rest stays. */
 export function changedPolicy(
   had: Policy,
   wish: Policy,

@@ -80,7 +80,7 @@
     inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
   )}
 {:else if inRow && (vps.state === 'unknown' || mainVerb(vps) === null || lampOf(vps, []).tone === 'bad')}
-  <a class="button small" href="/vps/{vps.id}" aria-label="{say.seeWhy}: {vps.name}">{say.seeWhy}</a>
+  <a class="button small" href="/servers/{vps.id}" aria-label="{say.seeWhy}: {vps.name}">{say.seeWhy}</a>
 {/if}
 {#if others.length > 0}
   <More label={words.compute.menu(vps.name)} inHead={!inRow}>

@@ -68,7 +68,7 @@
     <ul>
       {#each batch.rows as { vps, state, refusal, problem, update } (vps.id)}
         <li>
-          <a href="/vps/{vps.id}?part=tasks">{vps.name}</a>
+          <a href="/servers/{vps.id}?part=tasks">{vps.name}</a>
           <State
             state={LAMPS[state]}
             text={state === 'waiting' ? say.waiting : words.compute.states[LAMPS[state]]}

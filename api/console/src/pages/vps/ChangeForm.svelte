@@ -43,7 +43,7 @@
   );
   const partitions = isProvider() ? (sessions.me?.partitions ?? []) : [];
 
-  /** Only what differs, so that another user's change of the rest stays. An older cluster also refuses any `cpus`. */
+  /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
     const cpus = readCpus(wish.cpus, vps.engine) ?? refuse('cpus', form.notCpus[vps.engine](wish.cpus));
     const before = { ...vps, cpus: vps.cpus ?? 0, time_zone: vps.time_zone ?? '' };

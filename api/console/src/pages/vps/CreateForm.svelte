@@ -127,7 +127,6 @@
             user_data: given(wish.userData) && `${wish.userData.trim()}\n`,
           }),
       memory_bytes: bytes('memory', wish.memory),
-      // An older cluster refuses this member, even as 0.
       cpus: (readCpus(wish.cpus, kind) ?? refuse('cpus', form.notCpus[kind](wish.cpus))) || undefined,
       ...limits?.request(),
       ...(isIso && { disk_bytes: bytes('disk_bytes', wish.disk) }),

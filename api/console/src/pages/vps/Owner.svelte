@@ -8,4 +8,4 @@
   const name = $derived(visible(vps.partition_display_name ?? vps.partition));
 </script>
 
-<a href="/partitions/{vps.partition}" title={name}><bdi>{name}</bdi></a>
+<a href="/customers/{vps.partition}" title={name}><bdi>{name}</bdi></a>

@@ -28,7 +28,7 @@
   const { vps, alerts, hasCustomer, pick }: Props = $props();
 
   const say = words.vps;
-  const page = $derived(`/vps/${vps.id}`);
+  const page = $derived(`/servers/${vps.id}`);
   const { shown, more } = $derived(addressesInRow(vps, route.params.get('q') ?? ''));
   const marks = $derived(marksOf(vps, alerts).map((mark) => say.marks[mark]));
   /** It says why a server that looks well comes first. */

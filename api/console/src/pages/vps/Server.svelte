@@ -26,7 +26,7 @@
   import TrunksOff from './TrunksOff.svelte';
 
   const say = words.vps;
-  const typed = $derived(/^\/vps\/([^/]+)$/.exec(route.path)?.[1]);
+  const typed = $derived(/^\/servers\/([^/]+)$/.exec(route.path)?.[1]);
   const server = new Polled<VpsWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), {
     isBusy: isAtWork,
   });
@@ -113,7 +113,7 @@
   });
   // A name in the address would lead nowhere after a rename.
   $effect(() => {
-    if (vps !== null && vps.id !== typed) route.replace(`/vps/${vps.id}${route.search}`);
+    if (vps !== null && vps.id !== typed) route.replace(`/servers/${vps.id}${route.search}`);
   });
 </script>
 
@@ -180,6 +180,6 @@
       />{:else if vps.task !== null}<tasks.Component vps={vps.id} per={3} />{/if}
   {/if}
 {:else if server.problem !== null}
-  <p><a href="/vps">{say.toList}</a></p>
+  <p><a href="/servers">{say.toList}</a></p>
 {/if}
 <OpenForm />

@@ -68,7 +68,7 @@ export async function remove({ id, name }: Vps): Promise<void> {
     return;
   const started = await attempt(name, () => api.write<Started>('DELETE', `/vps/${id}`));
   if (started === null) return;
-  if (route.path !== '/vps') route.go('/vps');
+  if (route.path !== '/servers') route.go('/servers');
   began(name, 'delete', started);
 }
 
