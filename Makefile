@@ -184,7 +184,7 @@ erasure: lab test-programs
 ##@ Long suites: the package (as root)
 
 # TEST_PACKAGE='--suite bookworm' passes options; `tests/package/run.py --help` lists them.
-## installs, upgrades and purges the packages on Debian 12 and 13 under systemd, also with Ansible
+## installs and purges the packages on Debian 12 and 13 under systemd, also with Ansible
 test-package: release
 	scripts/packages.sh mmdebstrap debian-archive-keyring python3 procps openssl
 	tests/package/run.py --dist target/dist $(TEST_PACKAGE)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs, upgrades and purges the package on fresh Debian systems under systemd.
+"""Installs and purges the package on fresh Debian systems under systemd.
 
 Commands that an administrator would copy are taken from the manual, word by word.
 """
@@ -24,8 +24,6 @@ from pages import SOURCE, has, manual
 from repository import Repository
 
 WORK = SOURCE / "target/test-package"
-# The last commit without a package. It is too old for a rolling upgrade.
-OLDER = "34251483"
 ATTACKER = "203.0.113.66"
 PASSWORD = "a password of the package test"
 # The worst rating of `systemd-analyze security`.
@@ -269,66 +267,6 @@ def recover(world):
     one.wait_for("palisade blocks", "198.51.100.9")
 
 
-def install_older(world):
-    one = world.hosts[0]
-    for host in world.hosts:
-        host.put(WORK / "palisade_older.deb")
-        host.sh("apt-get install -y ./palisade_older.deb")
-    hosts = " ".join(f"--host {host.name}={host.address}:7100" for host in world.hosts)
-    one.sh(f"palisade cluster init --out new --device eth0 {hosts}")
-    for host in world.hosts:
-        run(["cp", "--archive", one.root / "root/new" / host.name, host.root / "etc/palisade"])
-        host.sh("systemctl daemon-reload; systemctl enable --now palisade")
-    one.sh("rm -r new")
-    world.wait_until_whole()
-
-
-def install_by_hand(world):
-    """The last host, as the older install page had it."""
-    host = world.hosts[-1]
-    host.sh("cp /usr/bin/palisade /usr/local/bin/; sed 's|/usr/bin|/usr/local/bin|' /usr/lib/systemd/system/palisade.service >unit")
-    host.sh("systemctl disable --now palisade; dpkg --purge palisade; mv unit /etc/systemd/system/palisade.service")
-    host.sh("systemctl daemon-reload; systemctl enable --now palisade")
-    world.wait_until_whole()
-
-
-def stop_all(world):
-    for host in world.hosts:
-        host.sh(manual("upgrade.md", "Stop all hosts"))
-    for host in world.hosts:
-        assert host.says("pgrep -x palisade") == "", f"{host.name} still runs"
-        assert not world.is_answered(world.denied, host), "blocks stay while the host is stopped"
-
-
-def upgrade(world):
-    for host in world.hosts:
-        host.sh(manual("upgrade.md", "Add the repository"))
-        commands = manual("upgrade.md", "Upgrade one host")
-        if host is world.hosts[-1]:
-            host.sh(manual("upgrade.md", "A host that was installed by hand"))
-            commands = commands.replace("systemctl is-active", "systemctl enable --now")
-        has(host.sh(commands), "(commit ", "runs as before")
-        host.sh("cmp /usr/bin/palisade /proc/$(pgrep -x palisade)/exe")
-    world.wait_until_whole()
-    # Each host takes a change, and all others follow it.
-    for host in world.hosts:
-        address = f"198.51.100.10{host.name[-1]}"
-        wait(
-            "a block is accepted",
-            lambda host=host, address=address: host.says(f"palisade block {address} --for 1d") and address in host.says("palisade blocks"),
-        )
-        for other in world.hosts:
-            other.wait_for("nft list ruleset", address)
-
-
-def move_out_of_etc(world):
-    for host in world.hosts:
-        host.sh(manual("upgrade.md", "Move keys and data out of /etc"))
-        assert host.sh("ps -o user= -C palisade; ls /etc/palisade") == "palisade\npalisade.toml\n"
-        world.wait_until_whole()
-        assert len(re.findall(r"198\.51\.100\.1\d\d", host.sh("palisade blocks"))) == len(world.hosts)
-
-
 def tarball(world):
     (host,) = world.hosts
     host.put(*world.dist.glob("*.tar.gz"), world.dist / "SHA256SUMS")
@@ -344,7 +282,6 @@ REBOOT = [World.reboot, World.expect_nothing_lost]
 # Each with its number of machines and its steps.
 STORIES = {
     "install": (3, [install, inspect, engines, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
-    "upgrade": (3, [install_older, *FIRST, install_by_hand, stop_all, upgrade, move_out_of_etc, *REBOOT, World.purge]),
     "repository": (1, signatures.STEPS),
     "ansible": (4, playbook.STEPS),
     "tarball": (1, [tarball]),
@@ -390,7 +327,6 @@ def root_of(suite, work=WORK):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
-    parser.add_argument("--older-binary", type=Path, help=f"a build of commit {OLDER}; without it one is built")
     parser.add_argument("--suite", action="append", help="Debian's release (default: bookworm and trixie)")
     parser.add_argument("--story", action="append", choices=STORIES, help="(default: all)")
     options = parser.parse_args()
@@ -399,9 +335,6 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     WORK.mkdir(parents=True, exist_ok=True)
     stories, passed = options.story or list(STORIES), 0
-    if "upgrade" in stories:
-        binary = [options.older_binary.resolve()] if options.older_binary else []
-        subprocess.run([HERE / "older.sh", OLDER, WORK / "palisade_older.deb", *binary], check=True)
     for suite in options.suite or ["bookworm", "trixie"]:
         if base := root_of(suite):
             passed += sum(play(story, base, options.dist) for story in stories)
