@@ -70,9 +70,9 @@ fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String,
     if MAX_FILE_BYTES < text.len() {
         return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));
     }
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace("\\\n", "");
+    let text = user_text::decode(text.as_bytes()).text.replace("\\\n", "");
     let (mut section, mut found) = ("", Vec::new());
-    for line in text.split(['\n', '\r']).filter_map(|line| line.split(['#', ';']).next()).map(str::trim) {
+    for line in text.lines().filter_map(|line| line.split(['#', ';']).next()).map(str::trim) {
         if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             section = name.trim();
         } else if let Some((name, value)) = line.split_once('=')

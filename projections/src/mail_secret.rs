@@ -28,7 +28,7 @@ pub enum GoogleSecret {
 impl GoogleSecret {
     /// Reads the file's text. The error quotes none of it.
     pub fn read(text: &str) -> Result<Self, &'static str> {
-        serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|_| {
+        serde_json::from_str(&user_text::decode(text.as_bytes()).text).map_err(|_| {
             "it is not Google's JSON file with \"type\": \"service_account\", client_email and private_key, \
              or with \"type\": \"authorized_user\", client_id, client_secret and refresh_token"
         })

@@ -1,6 +1,5 @@
 //! `palisade mail`: the mail server, tests of it, and the outbox.
 
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
@@ -217,14 +216,14 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
     Ok(())
 }
 
-#[expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
 fn read_secret_file(path: &Path) -> Result<String, Failure> {
-    let mut text = String::new();
-    let read = std::fs::File::open(path)
-        .and_then(|file| config::text_file::reader(file).take(LONGEST_SECRET_FILE).read_to_string(&mut text));
-    read.map_err(|error| Failure::Usage(format!("read the secret from {}: {error}", path.display())))?;
+    let unusable = |why: String| Failure::Usage(format!("read the secret from {}: {why}", path.display()));
+    let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    if LONGEST_SECRET_FILE < text.len() as u64 {
+        return Err(unusable(format!("it has more than {LONGEST_SECRET_FILE} bytes")));
+    }
     secret::warn_if_readable_by_others(path);
-    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
+    Ok(text.trim().to_owned())
 }
 
 fn show_mail_server(host: &Host) -> Result<(), Failure> {

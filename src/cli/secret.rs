@@ -8,6 +8,7 @@ use std::io::{self, BufRead, IsTerminal, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use config::text_file::{decode, stream};
 use rustix::termios::{self, LocalModes, OptionalActions};
 
 use super::Failure;
@@ -22,39 +23,25 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
         None if io::stdin().is_terminal() => {
             ("the terminal".to_owned(), from_terminal(name, || first_line(io::stdin().lock())))
         }
-        None => ("standard input".to_owned(), decoded(io::stdin().lock()).and_then(first_line)),
+        None => ("standard input".to_owned(), first_line(stream(io::stdin()))),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
 }
 
 /// Reads a password from standard input. Spaces at its ends belong to it, as in the console.
 pub fn password() -> Result<String, Failure> {
-    let line = || {
-        decoded(io::stdin().lock())?
-            .take(LONGEST)
-            .lines()
-            .next()
-            .unwrap_or_else(|| Err(io::Error::other("it is empty")))
+    let read = if io::stdin().is_terminal() {
+        from_terminal("password", || next_line(&mut io::stdin().lock().take(LONGEST)))
+    } else {
+        next_line(&mut stream(io::stdin()).take(LONGEST))
     };
-    let read = if io::stdin().is_terminal() { from_terminal("password", line) } else { line() };
-    let read =
-        read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))?;
-    Ok(read.trim_start_matches('\u{feff}').to_owned())
-}
-
-/// Converts UTF-16, as PowerShell writes it. Other input is read only as far as needed, since its
-/// pipe may stay open.
-fn decoded<'a>(mut input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
-    if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) {
-        return Ok(Box::new(config::text_file::reader(input)));
-    }
-    Ok(Box::new(input))
+    read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))
 }
 
 fn from_file(path: &Path) -> io::Result<String> {
     let file = File::open(path)?;
     warn_if_readable_by_others(path);
-    first_line(config::text_file::reader(file))
+    first_line(stream(file))
 }
 
 pub fn warn_if_readable_by_others(path: &Path) {
@@ -76,16 +63,23 @@ fn from_terminal(name: &str, read: impl Fn() -> io::Result<String>) -> io::Resul
     line
 }
 
-/// The first line with text, without the white space and the byte-order mark of an editor.
+/// The first line with text, without the white space around it.
 fn first_line(input: impl BufRead) -> io::Result<String> {
-    for line in input.take(LONGEST).lines() {
-        let line = line?;
-        let text = line.trim_start_matches('\u{feff}').trim();
-        if !text.is_empty() {
-            return Ok(text.to_owned());
+    let mut input = input.take(LONGEST);
+    loop {
+        let line = next_line(&mut input)?;
+        if !line.trim().is_empty() {
+            return Ok(line.trim().to_owned());
         }
     }
-    Err(io::Error::other("it is empty"))
+}
+
+/// Waits for no more than one line, since a pipe may stay open.
+fn next_line(input: &mut impl BufRead) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    input.read_until(b'\n', &mut bytes)?;
+    let text = decode(&bytes).whole().map_err(|line| io::Error::other(line.advice))?;
+    text.lines().next().map(str::to_owned).ok_or_else(|| io::Error::other("it is empty"))
 }
 
 #[cfg(test)]
@@ -94,10 +88,12 @@ mod tests {
 
     #[test]
     fn a_secret_is_read_as_editors_save_it() {
+        let read = |saved: &[u8]| first_line(stream(saved)).map_err(|error| error.to_string());
         for saved in ["J1.a", "J1.a\n", "\u{feff}J1.a\r\n", "\n  J1.a \nmore"] {
-            assert_eq!(first_line(saved.as_bytes()).unwrap(), "J1.a", "{saved:?}");
+            assert_eq!(read(saved.as_bytes()).unwrap(), "J1.a", "{saved:?}");
         }
-        first_line(&b" \n"[..]).unwrap_err();
-        assert_eq!(decoded(&b"\xff\xfeJ\x001\0\r\0\n\0"[..]).and_then(first_line).unwrap(), "J1");
+        assert_eq!(read(b"\xff\xfeJ\x001\0\r\0\n\0").unwrap(), "J1");
+        assert_eq!(read(b" \n").unwrap_err(), "it is empty");
+        assert!(read(b"J\x001\0\n\0").unwrap_err().ends_with("save the file as UTF-8"));
     }
 }

@@ -10,8 +10,7 @@
 
 mod files;
 
-use std::fs::{self, DirBuilder, File};
-use std::io::Read;
+use std::fs::{self, DirBuilder};
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -151,11 +150,11 @@ fn open(arguments: &Open) -> Result<(), Failure> {
 /// The key's line and its fingerprint.
 fn read_key(path: &Path) -> Result<(String, String), Failure> {
     let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
-    let mut bytes = Vec::new();
-    let read = File::open(path)
-        .and_then(|file| config::text_file::reader(file).take(LONGEST_KEY).read_to_end(&mut bytes));
-    read.map_err(|error| wrong(&format!("cannot be read: {error}")))?;
-    let key = files::public_key(&String::from_utf8_lossy(&bytes)).map_err(wrong)?;
+    let text = config::text_file::read(path).map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+    if LONGEST_KEY < text.len() as u64 {
+        return Err(wrong("is too long for a public key"));
+    }
+    let key = files::public_key(&text).map_err(wrong)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
     let listed = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
     match listed.as_deref().map(|listed| listed.split_whitespace().nth(1)) {

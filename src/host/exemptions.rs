@@ -25,7 +25,6 @@ pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptBecause>;
 
 /// The networks of a configuration, and what this machine says of its gateways and resolvers now.
 pub(crate) fn spared(named: &BTreeSet<IpNet>) -> ExemptNetworks {
-    let read = |path| std::fs::read_to_string(path).unwrap_or_default();
     let files = ["/proc/net/route", "/proc/net/ipv6_route", "/etc/resolv.conf"].map(read);
     let [routes4, routes6, resolver] = &files;
     let found = gateways4(routes4)
@@ -35,6 +34,11 @@ pub(crate) fn spared(named: &BTreeSet<IpNet>) -> ExemptNetworks {
         .map(|address| (IpNet::from(projections::canonical(address)), ExemptBecause::System));
     let named = named.iter().map(|network| (*network, ExemptBecause::Configuration));
     found.chain(named).collect()
+}
+
+/// Odd bytes in the name of an interface or in a comment must not hide the other lines.
+fn read(path: &str) -> String {
+    config::text_file::decode(&std::fs::read(path).unwrap_or_default()).text.into_owned()
 }
 
 /// Without the reasons.
@@ -65,7 +69,7 @@ fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
 /// Networks that this machine reaches without a gateway, such as those of the guests on its
 /// bridges.
 pub(crate) fn connected() -> BTreeSet<IpNet> {
-    let table = std::fs::read_to_string("/proc/net/route").unwrap_or_default();
+    let table = read("/proc/net/route");
     connected4(&table).take(MAX_FOUND).collect()
 }
 

@@ -1,1 +1,120 @@
-//! Turns the bytes of a user's file into text.
+//! Turns the bytes of a user's file into text. It is UTF-8, or UTF-16 if a byte-order mark says so,
+//! as in the files of PowerShell. No encoding is guessed.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::io::{self, BufRead, BufReader, Read};
+
+use encoding_rs::UTF_8;
+use encoding_rs_io::DecodeReaderBytesBuilder;
+
+/// What a file says.
+#[derive(Debug)]
+pub struct Decoded<'a> {
+    /// The text without its byte-order mark, with line feeds, and with U+FFFD for bad bytes.
+    pub text: Cow<'a, str>,
+    /// The first line that is not text.
+    pub bad_line: Option<BadLine>,
+}
+
+/// A line that is not text. Its message says what to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BadLine {
+    /// The line, from 1 on.
+    pub number: usize,
+    /// The cause and the remedy.
+    pub advice: &'static str,
+}
+
+const BAD_BYTES: &str = "it is not UTF-8, perhaps Windows-1252 (ANSI); save the file as UTF-8";
+const ZERO_BYTES: &str =
+    "it has zero bytes, as in UTF-32 or in UTF-16 without a byte-order mark; save the file as UTF-8";
+
+/// Decodes a whole file.
+pub fn decode(bytes: &[u8]) -> Decoded<'_> {
+    let (mut text, _, has_bad_bytes) = UTF_8.decode(bytes);
+    if text.contains('\r') {
+        text = text.replace("\r\n", "\n").replace('\r', "\n").into();
+    }
+    // A zero is valid UTF-8, but no editor shows it, and a parser would only quote it.
+    let zero = text.find('\0').map(|place| (place, ZERO_BYTES));
+    let replaced = has_bad_bytes.then(|| text.find(char::REPLACEMENT_CHARACTER)).flatten();
+    let bad_line = zero.or(replaced.map(|place| (place, BAD_BYTES))).map(|(place, advice)| {
+        let line_ends = text.bytes().take(place).filter(|byte| *byte == b'\n').count();
+        BadLine { number: line_ends + 1, advice }
+    });
+    Decoded { text, bad_line }
+}
+
+/// For input that is too long to hold or stays open: converts UTF-16 as it arrives, so that the
+/// caller can split it into lines, and [`decode`] each.
+pub fn stream(input: impl Read) -> impl BufRead {
+    BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
+}
+
+impl<'a> Decoded<'a> {
+    /// The text, if all of the file is text.
+    pub fn whole(self) -> Result<Cow<'a, str>, BadLine> {
+        self.bad_line.map_or(Ok(self.text), Err)
+    }
+}
+
+impl fmt::Display for BadLine {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "line {}: {}", self.number, self.advice)
+    }
+}
+
+impl std::error::Error for BadLine {}
+
+impl From<BadLine> for io::Error {
+    fn from(line: BadLine) -> Self {
+        Self::new(io::ErrorKind::InvalidData, line)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "a \u{1f4de}\nZo\u{eb} \u{fffd}\n";
+
+    fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(unit).collect()
+    }
+
+    #[test]
+    fn marks_and_line_ends_change_nothing() {
+        for end in ["\n", "\r\n", "\r"] {
+            let plain = TEXT.replace('\n', end);
+            let marked = format!("\u{feff}{plain}");
+            let little = utf16(&marked, u16::to_le_bytes);
+            let big = utf16(&marked, u16::to_be_bytes);
+            for bytes in [plain.as_bytes(), marked.as_bytes(), &little, &big] {
+                assert_eq!(decode(bytes).whole().unwrap(), TEXT, "{bytes:?}");
+                assert_eq!(io::read_to_string(stream(bytes)).unwrap(), plain, "{bytes:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_not_text_is_named_with_its_line() {
+        let unmarked = utf16(TEXT, u16::to_le_bytes);
+        for (bytes, number, advice) in [
+            (&b"a\r\nb\rZo\xeb\n\xeb"[..], 3, BAD_BYTES),
+            (b"\xef\xbb\xbfZo\xeb", 1, BAD_BYTES),
+            (b"\xff\xfea\0\n\0\x3d\xd8", 2, BAD_BYTES),
+            (&unmarked, 1, ZERO_BYTES),
+            (b"\xff\xfe\0\0a\0\0\0", 1, ZERO_BYTES),
+        ] {
+            assert_eq!(decode(bytes).whole(), Err(BadLine { number, advice }), "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn a_stream_leaves_bad_bytes_for_decode_to_find() {
+        let mut line = Vec::new();
+        stream(&b"\xef\xbb\xbfZo\xeb"[..]).read_to_end(&mut line).unwrap();
+        assert_eq!(line, b"Zo\xeb");
+    }
+}

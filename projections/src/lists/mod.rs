@@ -31,6 +31,7 @@ mod words;
 
 use log_format::event::AddressList;
 use thiserror::Error;
+use user_text::Decoded;
 
 pub use self::range::AddressRange;
 use self::sink::Sink;
@@ -70,7 +71,7 @@ pub type Found<'a> = Result<Entry<'a>, Skip>;
 /// What is known about a file as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// Its form and unusual encoding, such as `CSV with semicolons in UTF-16`.
+    /// Its form, such as `CSV with semicolons`.
     pub form: String,
     /// Its lines.
     pub lines: usize,
@@ -118,11 +119,14 @@ pub fn read(
     wanted: Wanted<'_>,
     take: &mut dyn FnMut(usize, Found<'_>),
 ) -> Result<Summary, Unreadable> {
-    let (text, encoding) = decode::text(file)?;
+    let Decoded { text, bad_line } = decode::text(file)?;
     let mut sink = Sink::new(&text, wanted, take);
+    if let Some(line) = bad_line {
+        sink.remark(&line.to_string());
+    }
     let form =
         if wanted.is_plain { lines::read_plain(&text, &mut sink) } else { any_form(&text, &mut sink)? };
-    sink.finish(encoding.map_or_else(|| form.to_owned(), |encoding| format!("{form} in {encoding}")))
+    sink.finish(form.to_owned())
 }
 
 /// Reads a text with the first reader that recognises it, and returns the name of its form.

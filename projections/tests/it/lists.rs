@@ -34,21 +34,29 @@ fn encodings_and_line_ends_change_nothing() {
     for (name, text) in samples() {
         let windows = text.replace('\n', "\r\n");
         let marked = format!("\u{feff}{windows}");
-        let saved: [(Vec<u8>, &str); 7] = [
-            (marked.clone().into(), ""),
-            (text.replace('\n', "\r").into(), ""),
-            (text.replace("192.0.2", "\u{200b}\u{1b}[1m192.0.2").into(), ""),
-            (marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), " in UTF-16"),
-            (marked.encode_utf16().flat_map(u16::to_be_bytes).collect(), " in UTF-16"),
-            (windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), " in UTF-16"),
-            (marked.chars().flat_map(|character| u32::from(character).to_le_bytes()).collect(), " in UTF-32"),
+        let saved: [Vec<u8>; 5] = [
+            marked.clone().into(),
+            text.replace('\n', "\r").into(),
+            text.replace("192.0.2", "\u{200b}\u{1b}[1m192.0.2").into(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         ];
-        for (bytes, encoding) in saved {
-            assert_eq!(result(&bytes, DENY).replace(encoding, ""), result(text.as_bytes(), DENY), "{name}");
+        for bytes in saved {
+            assert_eq!(result(&bytes, DENY), result(text.as_bytes(), DENY), "{name}");
         }
     }
-    let excel = result(b"network;note\n192.0.2.7;B\xfcro \x80\n", DENY);
-    assert_eq!(excel, "2: 192.0.2.7/32 # Büro €\nCSV with semicolons in Windows-1252\n");
+}
+
+#[test]
+fn a_file_in_another_encoding_gives_its_addresses_and_says_how_to_save_it() {
+    assert_eq!(
+        result(b"network;note\n192.0.2.7\xa0;B\xfcro\n", DENY),
+        "2: 192.0.2.7/32 # B\u{fffd}ro\nCSV with semicolons\n\
+         ! line 2: it is not UTF-8, perhaps Windows-1252 (ANSI); save the file as UTF-8\n"
+    );
+    let unmarked = Vec::from_iter("192.0.2.7\n".encode_utf16().flat_map(u16::to_le_bytes));
+    let read = result(&unmarked, DENY);
+    assert!(read.starts_with("1: 192.0.2.7/32") && read.contains("! line 1: it has zero bytes"), "{read}");
 }
 
 #[test]

@@ -1,8 +1,5 @@
 //! Ceph's files for `palisade storage init`, and what `palisade doctor` says of shared pools.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
-
-use std::io::Read;
 use std::path::PathBuf;
 
 use api_types::compute::PostPool;
@@ -48,14 +45,11 @@ impl CephFiles {
     /// A form with the texts of the files.
     pub(super) fn form(&self) -> Result<PostPool, Failure> {
         let read = |path: &PathBuf| {
-            let mut bytes = Vec::new();
-            let file = std::fs::File::open(path).map(config::text_file::reader);
-            let flaw =
-                match file.and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)) {
-                    Ok(..=MAX_FILE_BYTES) => return Ok(String::from_utf8_lossy(&bytes).into_owned()),
-                    Ok(_) => "it has more than 24 KiB; leave out what this user does not need".to_owned(),
-                    Err(error) => error.to_string(),
-                };
+            let flaw = match config::text_file::read(path) {
+                Ok(text) if text.len() <= MAX_FILE_BYTES => return Ok(text),
+                Ok(_) => "it has more than 24 KiB; leave out what this user does not need".to_owned(),
+                Err(error) => error.to_string(),
+            };
             Err(Failure::Usage(format!("read {}: {flaw}", path.display())))
         };
         self.keyring.as_deref().into_iter().for_each(crate::secret::warn_if_readable_by_others);

@@ -597,23 +597,19 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.
 fn read_user_data(file: &Path) -> Result<String, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
-    let bytes = config::text_file::read_unpacked(file).map_err(|error| unusable(error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?;
-    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+    config::text_file::read_unpacked(file).map_err(|error| unusable(error.to_string()))
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
 pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
-    let bytes = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
-    let text = String::from_utf8_lossy(&bytes);
+    let text = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
     if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
         return Err(unusable(
             "it is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned(),
         ));
     }
-    let lines =
-        text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let keys = Vec::from_iter(lines.map(str::to_owned));
     if keys.is_empty() {
         Err(unusable("it holds no key; `ssh-keygen` makes one".to_owned()))

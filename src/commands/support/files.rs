@@ -23,7 +23,7 @@ pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
     if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
         return Err("is a private key; give the public one, whose name ends with .pub");
     }
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let lines = text.lines().map(str::trim);
     let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     let mut words = lines.next().ok_or(FORM)?.split_whitespace();
     let (kind, key) = words.next().filter(|kind| KEY_TYPES.contains(kind)).zip(words.next()).ok_or(FORM)?;
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn one_public_key_is_taken_without_its_comment() {
-        let key = public_key("\u{feff}# from the vendor\r\n\n ssh-ed25519 AAAA ada@example.net\r\n");
+        let key = public_key("# from the vendor\r\n\n ssh-ed25519 AAAA ada@example.net\r\n");
         assert_eq!(key.as_deref(), Ok("ssh-ed25519 AAAA\n"));
         for (text, expected) in [
             ("", "is not a public key"),

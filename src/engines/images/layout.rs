@@ -27,7 +27,6 @@ use crate::volume::root::Root;
 
 const MAX_LAYERS: usize = 256;
 /// Some editors put these bytes at the start of a file.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(super) struct Layout<'a> {
     /// Opens a file by its path in the layout.
@@ -164,6 +163,8 @@ fn read_document(file: impl Read, name: &str) -> Result<Vec<u8>, Problem> {
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
-    serde_json::from_slice(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes))
-        .map_err(|error| invalid(format!("{name} of the image is damaged, or is not JSON in UTF-8: {error}")))
+    let damaged =
+        |why: String| invalid(format!("{name} of the image is damaged, or is not JSON in UTF-8: {why}"));
+    let text = user_text::decode(bytes).whole().map_err(|line| damaged(line.to_string()))?;
+    serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))
 }

@@ -112,18 +112,13 @@ impl<R: Read + Seek> Ova<'_, R> {
             return Ok(None);
         };
         let bytes = records::contents(self.open(&name)?).map_err(unreadable)?;
-        let wide = |unit: fn([u8; 2]) -> u16| {
-            String::from_utf16_lossy(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit)))
-        };
-        let text = match bytes[..] {
-            [0xff, 0xfe, ..] | [_, 0, ..] => wide(u16::from_le_bytes),
-            [0xfe, 0xff, ..] | [0, _, ..] => wide(u16::from_be_bytes),
-            _ => String::from_utf8_lossy(&bytes).into_owned(),
-        };
-        Ok(Some((
-            quoted(name),
-            text.replace("\r\n", "\n").replace('\r', "\n").replace(['\u{feff}', '\0', '\u{1a}'], ""),
-        )))
+        // A descriptor may declare another encoding for its descriptions, which are not read.
+        let decoded = user_text::decode(&bytes);
+        let text = decoded.text.trim_end_matches(['\0', '\u{1a}']);
+        match decoded.bad_line {
+            Some(line) if text.contains('\0') => Err(invalid(format!("the OVA's {}, {line}", quoted(name)))),
+            Some(_) | None => Ok(Some((quoted(name), text.to_owned()))),
+        }
     }
 
     /// The files of the descriptor's disks. Every file that it lists must be there, with its size.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
 
-use config::text_file::{self, NOT_UTF8};
+use config::text_file;
 use log_format::chapter::Part;
 use log_format::event::{Class, Event, Kind, MembershipEvent};
 use log_format::ids::{ClusterId, LogIndex};
@@ -119,7 +119,7 @@ pub enum AuditError {
 
 /// Verifies an export.
 pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified, AuditError> {
-    let mut file = text_file::reader(file);
+    let mut file = text_file::stream(file);
     let mut reader = Reader::new(check);
     let mut number = 0;
     loop {
@@ -138,7 +138,8 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
             0 => wrong("its fields are not in the format of an export".to_owned()),
             column => wrong(format!("column {column} is not in the format of an export")),
         };
-        let text = str::from_utf8(&bytes).map_err(|_| wrong(NOT_UTF8.to_owned()))?.trim_ascii();
+        let text = text_file::decode(&bytes).whole().map_err(|line| wrong(line.advice.to_owned()))?;
+        let text = text.trim_ascii();
         // Editors add empty lines; they prove nothing and hide nothing.
         if text.is_empty() {
             continue;

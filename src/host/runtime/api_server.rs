@@ -86,7 +86,7 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
 fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalToken> {
     let kept = data.text(METRICS_TOKEN).ok();
     if let Some(token) =
-        kept.as_deref().and_then(|text| LocalToken::from_text(text.trim_start_matches('\u{feff}')).ok())
+        kept.as_deref().and_then(|text| LocalToken::from_text(&text_file::decode(text.as_bytes()).text).ok())
     {
         return Ok(token);
     }

@@ -9,10 +9,9 @@ use crate::{Failure, secret};
 pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     let unusable =
         |why: String| Failure::Usage(format!("read '{}': {why}", plain(&path.display().to_string())));
-    let bytes = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
+    let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     secret::warn_if_readable_by_others(path);
-    parse(&String::from_utf8(bytes).map_err(|_| unusable(config::text_file::NOT_UTF8.to_owned()))?)
-        .map_err(unusable)
+    parse(&text).map_err(unusable)
 }
 
 /// Leaves only the keys: a file that was written for restic itself also names the repository.
@@ -23,7 +22,7 @@ pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<
 
 /// An error names the line and quotes nothing of it, since it may be a key.
 fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).zip(1..);
+    let lines = text.lines().map(str::trim).zip(1..);
     let variables = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
         variable(line).ok_or_else(|| {
             format!("line {number} is not NAME=VALUE, as in AWS_ACCESS_KEY_ID=abc; quote a value that has a comment behind it, and give a key file as one line, from `base64 -w0 FILE`")
@@ -55,7 +54,7 @@ mod tests {
 
     #[test]
     fn variables_are_read_as_a_shell_or_an_editor_writes_them() {
-        let read = parse("\u{feff}# keys\r\nexport A_1='x y'\r\n\r\nB = \"c=#d\" # why\nC=e==\n").unwrap();
+        let read = parse("# keys\r\nexport A_1='x y'\r\n\r\nB = \"c=#d\" # why\nC=e==\n").unwrap();
         let pairs = Vec::from_iter(read.iter().map(|(name, value)| [name.as_str(), value]));
         assert_eq!(pairs, [["A_1", "x y"], ["B", "c=#d"], ["C", "e=="]]);
     }

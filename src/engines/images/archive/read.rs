@@ -27,7 +27,6 @@ const MAX_RECORD_BYTES: u64 = 1 << 20;
 /// Maximum bytes of a file of a machine: the size of the largest pool.
 const MAX_DISK_BYTES: u64 = 1 << 46;
 /// What some editors write at the start of a text file.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 const REPACK: &str =
     "pack it as in `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`";
 
@@ -94,7 +93,7 @@ impl<'a> Incoming<'a> {
             return Err(invalid(format!("the archive lacks launch.json or the files in rootfs; {REPACK}")));
         }
         let launch = fs::read(draft.join(launch::FILE)).doing("read launch.json")?;
-        let launch: Launch = serde_json::from_slice(without_mark(&launch))
+        let launch: Launch = serde_json::from_str(&text_of(launch::FILE, &launch)?)
             .map_err(|error| invalid(format!("the archive's launch.json is damaged: {error}")))?;
         unpacker.finish(&root)?;
         finish_volume(draft, &root, &launch)
@@ -178,7 +177,8 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
         return Err(invalid("the archive's manifest.json is larger than 64 KiB"));
     }
     let damaged = |error| invalid(format!("the archive's manifest.json is damaged: {error}"));
-    let Format { format } = serde_json::from_slice(without_mark(&bytes)).map_err(damaged)?;
+    let text = text_of("manifest.json", &bytes)?;
+    let Format { format } = serde_json::from_str(&text).map_err(damaged)?;
     if format > Manifest::FORMAT {
         return Err(invalid(format!(
             "the archive has the format {format}, and this version of Palisade reads only up to {}; \
@@ -186,7 +186,7 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
             Manifest::FORMAT
         )));
     }
-    serde_json::from_slice(without_mark(&bytes)).map_err(damaged)
+    serde_json::from_str(&text).map_err(damaged)
 }
 
 /// Makes the machine's disk from the one that came in the archive.
@@ -205,8 +205,9 @@ fn inside_root(path: &Path) -> Option<PathBuf> {
     (parts.next()?.as_os_str() == ROOTFS).then(|| parts.collect())
 }
 
-fn without_mark(text: &[u8]) -> &[u8] {
-    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
+fn text_of(name: &str, bytes: &[u8]) -> Result<String, Problem> {
+    let text = user_text::decode(bytes).whole();
+    text.map(String::from).map_err(|line| invalid(format!("the archive's {name} is damaged: {line}")))
 }
 
 fn unreadable(error: io::Error) -> Problem {
