@@ -27,6 +27,10 @@ use serde::{Deserialize, Serialize};
 
 pub use self::audit_format::AuditFormat;
 
+/// How often a change is tried, by a host or by the command line, while others change the same
+/// thing. In each round one of them wins, so this many can come at once.
+pub const MAX_CHANGE_ROUNDS: usize = 64;
+
 /// One page of a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "{T}List"))]

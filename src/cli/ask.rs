@@ -11,9 +11,6 @@ use serde_json::Value;
 
 use crate::{Answer, Failure, Host, output, print};
 
-/// How often a change is tried while others change the same thing.
-const MAX_DRAFTS: u32 = 64;
-
 /// Whether the command was given `--confirm`.
 static IS_CONFIRMED: AtomicBool = AtomicBool::new(false);
 
@@ -90,41 +87,29 @@ pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) ->
     read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, None)))?)
 }
 
-/// The same for a change that is refused if the version has changed since it was read. `draft`
-/// reads that version and makes the body, and is asked again if another change has come between.
-pub fn send_if_unchanged<T: DeserializeOwned, B: Serialize>(
-    host: &Host,
-    (method, path): (&str, &str),
-    draft: impl Fn() -> Result<(B, u64), Failure>,
-) -> Result<T, Failure> {
-    let mut left = MAX_DRAFTS;
-    loop {
-        let (body, version) = draft()?;
-        let body = request(&body)?;
-        let answer = confirming(path, |path| {
-            block_on(host.client()?.ask_if_unchanged((method, path), &body, version))
-        })?;
-        left -= 1;
-        if answer.status != 412 || left == 0 {
-            return read_change(answer);
-        }
-    }
-}
-
-/// Changes what `read_path` shows, for a body that repeats members which stay. `edit` is asked
-/// again if another change has come between.
+/// Changes what `read_path` shows, for a body that depends on it. `edit` is asked again if another
+/// change has come between. A body that names only what changes needs none of this: the host
+/// repeats it.
 pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
-    target: (&str, &str),
+    (method, path): (&str, &str),
     edit: impl Fn(Shown) -> Result<Body, Failure>,
 ) -> Result<Written, Failure> {
-    send_if_unchanged(host, target, || {
-        let answer = block_on(host.client()?.ask("GET", read_path, None))?;
-        let tag = answer.tag;
-        let body = edit(read(answer)?)?;
-        Ok((body, tag.context("the host's answer has no ETag")?))
-    })
+    let mut round = 1;
+    loop {
+        let shown = block_on(host.client()?.ask("GET", read_path, None))?;
+        let tag = shown.tag;
+        let body = request(&edit(read(shown)?)?)?;
+        let version = tag.context("the host's answer has no ETag")?;
+        let answer = confirming(path, |path| {
+            block_on(host.client()?.ask_if_unchanged((method, path), &body, version))
+        })?;
+        if answer.status != 412 || round == api_types::MAX_CHANGE_ROUNDS {
+            return read_change(answer);
+        }
+        round += 1;
+    }
 }
 
 /// The body of a request, for a caller that uses the `Client` itself.

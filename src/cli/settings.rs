@@ -4,7 +4,7 @@ mod set;
 
 use api_types::cluster::PutNotifications;
 use api_types::protection::{
-    FirewallSettings, GeoProtection, Ports, PutFirewallSettings, PutGeo, PutPreset, SettingsChanged,
+    FirewallSettings, FirewallSettingsPatch, GeoPatch, GeoProtection, Ports, PutPreset, SettingsChanged,
 };
 use clap::{Args, Subcommand};
 use log_format::event::{Rule, RuleMode};
@@ -148,15 +148,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Preset(ToPreset { preset, host }) => to_preset(host, *preset),
         Command::Rule(OfRule { rule, mode, host }) => to_rule_mode(host, *rule, *mode),
         Command::Mode(ToMode { mode, host }) => {
-            change(host, |put| put.mode = mode.as_str().into(), &format!("mode: {mode}"))
+            change(host, |patch| patch.mode = Some(mode.as_str().into()), &format!("mode: {mode}"))
         }
         Command::Webhook(arguments) => webhook(arguments),
         Command::FeedQuorum(ToQuorum { count, host }) => {
-            change(host, |put| put.feed_quorum = Some((*count).into()), &format!("feed_quorum: {count}"))
+            change(host, |patch| patch.feed_quorum = Some((*count).into()), &format!("feed_quorum: {count}"))
         }
         Command::Scope(ToScope { scope, host }) => change(
             host,
-            |put| put.block_scope = Some(scope.as_str().into()),
+            |patch| patch.block_scope = Some(scope.as_str().into()),
             &format!("block_scope: {scope}"),
         ),
         Command::Geo(arguments) => geo(arguments),
@@ -179,12 +179,12 @@ fn confirm(host: &Host) -> Result<(), Failure> {
 
 fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
     let (rule, mode) = (rule.name(), mode.name());
-    change(host, |put| put.rules = [(rule.into(), mode.into())].into(), &format!("{rule}: {mode}"))
+    change(host, |patch| patch.rules = [(rule.into(), mode.into())].into(), &format!("{rule}: {mode}"))
 }
 
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
-    let draft = || Ok((PutPreset { preset: preset.name().into() }, read(host)?.version));
-    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", "/settings/firewall/preset"), draft)?;
+    let draft = |_: IgnoredAny| Ok(PutPreset { preset: preset.name().into() });
+    let answer: SettingsChanged = ask::edit(host, PATH, ("PUT", "/settings/firewall/preset"), draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
@@ -210,7 +210,7 @@ fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failur
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
     let shown = projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
-    change(host, |put| put.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
+    change(host, |patch| patch.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
     // Only its configuration says where a host may connect; the host raises an alert, too.
     if !host.is_remote()
         && !wanted.is_empty()
@@ -221,14 +221,12 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Changes one setting, leaves the others, and prints the result.
-fn change(host: &Host, edit: impl Fn(&mut PutFirewallSettings), result: &str) -> Result<(), Failure> {
-    let answer: SettingsChanged = ask::send_if_unchanged(host, ("PUT", PATH), || {
-        let settings = read(host)?;
-        let mut put = PutFirewallSettings::keeping(&settings);
-        edit(&mut put);
-        Ok((put, settings.version))
-    })?;
+/// Changes one setting, and prints the result. The host leaves the others as they are, also if
+/// another change comes between.
+fn change(host: &Host, edit: impl FnOnce(&mut FirewallSettingsPatch), result: &str) -> Result<(), Failure> {
+    let mut patch = FirewallSettingsPatch::default();
+    edit(&mut patch);
+    let answer: SettingsChanged = ask::send(host, "PATCH", PATH, &patch)?;
     println!("{result} (version {})", answer.version);
     Ok(())
 }
@@ -244,49 +242,36 @@ struct Countries {
 }
 
 fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> Result<(), Failure> {
-    let _: IgnoredAny =
-        ask::send_if_unchanged(host, ("PUT", path), || with_countries(host, policy, countries))?;
+    let patch = FirewallSettingsPatch {
+        geo: Some(geo_patch(policy, countries)?),
+        ..FirewallSettingsPatch::default()
+    };
+    ask::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
     let now: Countries = ask::get(host, PATH)?;
     output::merge(&now);
     println!("geo: {}", countries_of(&now.geo));
     Ok(())
 }
 
-/// The present settings with these countries, and their version.
-fn with_countries(
-    host: &Host,
-    policy: &str,
-    countries: &[String],
-) -> Result<(PutFirewallSettings, u64), Failure> {
-    let settings = read(host)?;
-    let wanted = match (policy, countries) {
-        ("off", []) => {
-            let GeoProtection { policy, countries, .. } = settings.geo.clone();
-            PutGeo { enabled: false, policy, countries, ..PutGeo::default() }
-        }
+/// With `off`, the countries stay for a later time.
+fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
+    match (policy, countries) {
+        ("off", []) => Ok(GeoPatch { enabled: Some(false), ..GeoPatch::default() }),
         ("off", _) => {
-            return Err(Failure::Usage(
-                "off takes no countries; write `palisade settings geo off`".to_owned(),
-            ));
+            Err(Failure::Usage("off takes no countries; write `palisade settings geo off`".to_owned()))
         }
-        (policy, []) => {
-            return Err(Failure::Usage(format!(
-                "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
-            )));
-        }
+        (policy, []) => Err(Failure::Usage(format!(
+            "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
+        ))),
         (policy, countries) => {
             let code = |country: &String| match projections::read_country(&country.to_uppercase()) {
                 Some(code) => Ok(code.to_string()),
                 None => Err(Failure::Usage(projections::not_a_country(country))),
             };
             let countries = countries.iter().map(code).collect::<Result<Vec<String>, Failure>>()?;
-            PutGeo { enabled: true, policy: policy.into(), countries, ..PutGeo::default() }
+            Ok(GeoPatch { enabled: Some(true), policy: Some(policy.into()), countries: Some(countries) })
         }
-    };
-    Ok((
-        PutFirewallSettings { geo: Some(wanted), ..PutFirewallSettings::keeping(&settings) },
-        settings.version,
-    ))
+    }
 }
 
 /// The countries that get through, as text.

@@ -11,9 +11,6 @@ use super::call::Call;
 use super::route::Route;
 use crate::error::{ApiError, Code};
 
-/// In each round one of the competing requests wins, so this many can come at once.
-const MAX_ROUNDS: usize = 64;
-
 /// Runs the handler of a route that merges.
 pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, ApiError> {
     // This caller wants to hear of a change that has come between.
@@ -27,7 +24,7 @@ pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, Ap
         call.app.ports.reads.confirm().await;
         let attempt = call.on_present_state(body.clone());
         match (route.handler)(attempt).await {
-            Err(error) if was_overtaken(&error) && round < MAX_ROUNDS => round += 1,
+            Err(error) if was_overtaken(&error) && round < api_types::MAX_CHANGE_ROUNDS => round += 1,
             answer => return answer,
         }
     }
