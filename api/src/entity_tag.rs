@@ -5,7 +5,7 @@ use http::header::IF_NONE_MATCH;
 
 /// The tag of content with this SHA-256.
 pub(crate) fn of(hash: &[u8; 32]) -> String {
-    let digits: String = hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let digits = data_encoding::HEXLOWER.encode(hash.get(..16).unwrap_or_default());
     format!("\"{digits}\"")
 }
 

@@ -212,8 +212,7 @@ fn show(list: AddressList, host: &Host, format: Format) -> Result<(), Failure> {
 
 fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     let Import { file, dry_run, confirm, set, format: _, host } = arguments;
-    let escaped = |set: &String| set.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>();
-    let set = set.as_ref().map(|set| format!("&set={}", escaped(set))).unwrap_or_default();
+    let set = set.as_ref().map(|set| format!("&set={}", crate::client::escaped(set))).unwrap_or_default();
     let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
     let (bytes, client) = (read(file)?, host.client()?);
     let answer: Imported = ask::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;

@@ -8,12 +8,15 @@ use std::time::{Duration, Instant};
 
 use api_types::compute::seconds_in_words;
 use engine_protocol::bytes_in_words;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 
 /// The time between two drawings of the bar, and before the first.
 const BAR_EVERY: Duration = Duration::from_millis(200);
 /// The time between two plain lines, and before the first. Shorter work prints none.
 const LINE_EVERY: Duration = Duration::from_secs(10);
-const BAR_COLUMNS: u64 = 16;
+/// Where a terminal is narrow, the figures stay and the name of the work is cut.
+const WITH_TOTAL: &str = "{wide_msg} [{bar:16}] {prefix}";
+const WITHOUT_TOTAL: &str = "{wide_msg} {prefix}";
 /// The width of a terminal that does not know its own.
 const USUAL_COLUMNS: usize = 110;
 
@@ -33,52 +36,59 @@ pub struct Extent {
 /// Shows one piece of work after the other. Its line on a terminal goes when it is dropped.
 pub struct Progress {
     unit: Unit,
-    is_terminal: bool,
-    /// When the current piece was first seen, and how much was done then.
-    first: Option<(Instant, u64)>,
-    last_done: u64,
+    has_terminal: bool,
+    /// That of the current piece. Without a terminal it only measures.
+    bar: Option<ProgressBar>,
     shown_at: Instant,
-    is_drawn: bool,
 }
 
 impl Progress {
     pub fn new(unit: Unit) -> Self {
-        let is_terminal = io::stderr().is_terminal();
-        Self { unit, is_terminal, first: None, last_done: 0, shown_at: Instant::now(), is_drawn: false }
+        let has_terminal = !ProgressDrawTarget::stderr().is_hidden();
+        Self { unit, has_terminal, bar: None, shown_at: Instant::now() }
     }
 
     /// Shows the progress, unless it was shown a moment ago. `what` must be safe to print.
     pub fn show(&mut self, what: &str, extent: Extent) {
-        let now = Instant::now();
-        if extent.done < std::mem::replace(&mut self.last_done, extent.done) {
-            self.restart();
-        }
-        let (since, before) = *self.first.get_or_insert((now, extent.done));
-        if now - self.shown_at < if self.is_terminal { BAR_EVERY } else { LINE_EVERY } {
+        self.bar.take_if(|bar| extent.done < bar.position());
+        let bar = self.bar.get_or_insert_with(|| hidden_bar(extent.done));
+        if self.shown_at.elapsed() < if self.has_terminal { BAR_EVERY } else { LINE_EVERY } {
             return;
         }
-        self.shown_at = now;
-        let figures = extent.in_words(self.unit, extent.done.saturating_sub(before), now - since);
-        if self.is_terminal {
-            self.is_drawn = true;
-            show_status_line(&fitted(what, &extent.bar(), &figures, columns()));
-        } else {
+        self.shown_at = Instant::now();
+        bar.update(|state| {
+            state.set_pos(extent.done);
+            state.set_len(extent.total().unwrap_or_default());
+        });
+        let figures = extent.in_words(self.unit, bar.per_sec() as u64, bar.eta());
+        if !self.has_terminal {
             let _ = writeln!(io::stderr(), "{what}: {figures}");
+            return;
+        }
+        if let Ok(style) = ProgressStyle::with_template(extent.total().map_or(WITHOUT_TOTAL, |_| WITH_TOTAL))
+        {
+            bar.set_style(style.progress_chars("#-"));
+        }
+        bar.set_message(what.to_owned());
+        bar.set_prefix(figures);
+        if bar.is_hidden() {
+            bar.set_draw_target(ProgressDrawTarget::stderr());
+            bar.tick();
         }
     }
 
     /// Measures the rate from the next call of [`Self::show`] on.
     pub fn restart(&mut self) {
-        self.first = None;
+        self.bar = None;
     }
 }
 
-impl Drop for Progress {
-    fn drop(&mut self) {
-        if self.is_drawn {
-            clear_status_line();
-        }
-    }
+/// A bar whose rate leaves out what was done before.
+fn hidden_bar(done: u64) -> ProgressBar {
+    let bar = ProgressBar::hidden().with_finish(ProgressFinish::AndClear);
+    bar.update(|state| state.set_pos(done));
+    bar.reset_eta();
+    bar
 }
 
 impl Extent {
@@ -87,35 +97,20 @@ impl Extent {
         self.total.filter(|total| self.done <= *total && 0 < *total)
     }
 
-    fn bar(self) -> String {
-        let Some(total) = self.total() else { return String::new() };
-        let full = u128::from(self.done) * u128::from(BAR_COLUMNS) / u128::from(total);
-        let cells = (0..BAR_COLUMNS).map(|column| if u128::from(column) < full { '#' } else { '-' });
-        format!("[{}] ", String::from_iter(cells))
-    }
-
-    /// The amount, the rate and the time left, if `gained` was done within `elapsed`.
-    fn in_words(self, unit: Unit, gained: u64, elapsed: Duration) -> String {
+    /// The amount, and of work that advances also the rate and the time left.
+    fn in_words(self, unit: Unit, per_second: u64, left: Duration) -> String {
         let (amount, noun): (fn(u64) -> String, _) = match unit {
             Unit::Bytes => (bytes_in_words, ""),
             Unit::Entries => (|count| count.to_string(), " entries"),
         };
         let of = self.total().map(|total| format!(" of {}", amount(total))).unwrap_or_default();
         let mut words = format!("{}{of}{noun}", amount(self.done));
-        if 0 < gained && !elapsed.is_zero() {
-            let rate = gained as f64 / elapsed.as_secs_f64();
-            words.push_str(&format!(", {}/s", amount(rate as u64)));
-            let left = self.total().map(|total| ((total - self.done) as f64 / rate).ceil() as u64);
-            words.extend(left.map(|seconds| format!(", {} left", seconds_in_words(seconds))));
+        if 0 < per_second {
+            words.push_str(&format!(", {}/s", amount(per_second)));
+            words.extend(self.total().map(|_| format!(", {} left", seconds_in_words(left.as_secs()))));
         }
         words
     }
-}
-
-/// The line of a terminal. Where it is narrow, the figures stay and the name of the work is cut.
-fn fitted(what: &str, bar: &str, figures: &str, columns: usize) -> String {
-    let room = columns.saturating_sub(bar.len() + figures.len() + 1);
-    format!("{what:.room$} {bar}{figures}")
 }
 
 /// The columns that a line may fill without wrapping.
@@ -173,24 +168,22 @@ mod tests {
     #[test]
     fn a_bar_has_the_rate_and_the_time_left() {
         let quarter = Extent { done: 1 << 30, total: Some(4 << 30) };
-        let figures = quarter.in_words(Unit::Bytes, 512 << 20, Duration::from_secs(16));
+        let figures = quarter.in_words(Unit::Bytes, 32 << 20, Duration::from_secs(96));
         assert_eq!(figures, "1 GiB of 4 GiB, 32 MiB/s, 1 min 36 s left");
-        assert_eq!(
-            fitted("copy", &quarter.bar(), &figures, 80),
-            format!("copy [####------------] {figures}")
+        assert!(
+            [WITH_TOTAL, WITHOUT_TOTAL].into_iter().all(|line| ProgressStyle::with_template(line).is_ok())
         );
-        let narrow = fitted("a long name of the work", &quarter.bar(), &figures, 67);
-        assert_eq!(narrow, format!("a long [####------------] {figures}"));
     }
 
     #[test]
     fn what_is_unknown_is_left_out() {
-        let second = Duration::from_secs(1);
         for total in [None, Some(0), Some(9)] {
-            let extent = Extent { done: 10, total };
-            assert_eq!(extent.bar() + &extent.in_words(Unit::Entries, 5, second), "10 entries, 5/s");
+            assert_eq!(
+                Extent { done: 10, total }.in_words(Unit::Entries, 5, Duration::ZERO),
+                "10 entries, 5/s"
+            );
         }
         let stalled = Extent { done: 10, total: Some(20) };
-        assert_eq!(stalled.in_words(Unit::Entries, 0, second), "10 of 20 entries");
+        assert_eq!(stalled.in_words(Unit::Entries, 0, Duration::ZERO), "10 of 20 entries");
     }
 }

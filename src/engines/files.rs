@@ -2,13 +2,15 @@
 
 use std::fmt::Display;
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 
 use log_format::event::{Problem, ProblemCode};
 use log_format::time::Timestamp;
+use plumbing::proc::{self, Mount};
+use plumbing::whole_file::{self, Draft};
 use rustix::event::{PollFd, PollFlags, Timespec};
 
 use crate::context::CallContext;
@@ -77,22 +79,18 @@ pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
 
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
 pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
-    mount_in(folder)?.map_or(Ok(()), |place| {
+    mount_in(folder)?.map_or(Ok(()), |mount| {
+        let place = mount.place.display();
         let detail =
             format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
         Err(Problem::new(ProblemCode::EngineFailed, detail))
     })
 }
 
-/// A mount point at or below a folder, spelled as in `/proc/self/mounts`.
-pub(crate) fn mount_in(folder: &Path) -> Result<Option<String>, Problem> {
-    let table = read_or_empty(Path::new("/proc/self/mounts"))?;
-    let (table, mut own) = (String::from_utf8_lossy(&table), folder.display().to_string());
-    for (plain, escaped) in [("\\", r"\134"), (" ", r"\040"), ("\t", r"\011"), ("\n", r"\012")] {
-        own = own.replace(plain, escaped);
-    }
-    let mut places = table.lines().filter_map(|line| line.split(' ').nth(1));
-    Ok(places.find(|place| Path::new(place).starts_with(&own)).map(str::to_owned))
+/// The first mount at or below a folder.
+pub(crate) fn mount_in(folder: &Path) -> Result<Option<Mount>, Problem> {
+    let mounts = proc::mounts().map_err(failed("read the table of mounts"))?;
+    Ok(mounts.into_iter().find(|mount| mount.place.starts_with(folder)))
 }
 
 /// Renames a file or folder, and syncs the new parent folder to disk.
@@ -103,11 +101,8 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
 
 /// Replaces a file, so that a crash leaves the old or the new contents.
 pub(crate) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
-    let new = path.with_extension("new");
-    let written =
-        File::create(&new).and_then(|mut file| file.write_all(contents).and_then(|()| file.sync_all()));
-    written.map_err(failed(format_args!("write {}", new.display())))?;
-    rename(&new, path)
+    let draft = Draft::at(&path.with_extension("new"), path, whole_file::USUAL);
+    draft.and_then(|draft| draft.commit(contents)).map_err(failed(format_args!("write {}", path.display())))
 }
 
 /// The contents of a file; empty if it does not exist.

@@ -15,7 +15,6 @@ pub(crate) mod macs;
 pub(crate) mod name_servers;
 pub(crate) mod nat;
 pub(crate) mod neighbours;
-pub(crate) mod netlink;
 mod nftables;
 pub(crate) mod outlet;
 pub(crate) mod ports;
@@ -33,6 +32,7 @@ use std::net::IpAddr;
 use engine_protocol::NicConfig;
 use ipnet::IpNet;
 use log_format::event::{Mac, Problem, VpsSpec};
+pub(crate) use plumbing::netlink;
 
 use crate::card_names::CardNames;
 use crate::context::CallContext;

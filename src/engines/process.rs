@@ -23,7 +23,7 @@ pub(crate) const TICK_MILLIS: u64 = 10;
 /// The most processes of a server that one look at its threads visits.
 const MAX_DESCENDANTS: usize = 1_024;
 /// The flag `PF_FORKNOEXEC` in `/proc/PID/stat`.
-const FORKED_WITHOUT_EXEC: u64 = 0x40;
+const FORKED_WITHOUT_EXEC: u32 = 0x40;
 
 /// A handle to one process. It holds the process's folder in /proc open, so it never refers to a
 /// later process with the same PID.
@@ -86,7 +86,7 @@ impl Process {
     }
 
     pub(crate) fn stat(&self) -> Option<Stat> {
-        Stat::parse(&self.read("stat")?)
+        Stat::read(&self.path("stat"))
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -135,8 +135,8 @@ impl Process {
 
     fn has_active_thread(&self) -> bool {
         let threads = fs::read_dir(self.path("task")).into_iter().flatten().flatten();
-        let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-        stats.any(|text| Stat::parse(&text).is_some_and(|stat| stat.is_active))
+        let mut stats = threads.filter_map(|thread| Stat::read(&thread.path().join("stat")));
+        stats.any(|stat| stat.is_active)
     }
 
     /// Sends a signal. A process that has ended is no error.
@@ -174,20 +174,21 @@ impl Process {
 }
 
 impl Stat {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
-        let fields: Vec<&str> = rest.split_whitespace().collect();
-        // The fields are numbered as in proc(5).
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+    pub(crate) fn of(id: u32) -> Option<Self> {
+        Self::read(Path::new(&format!("/proc/{id}/stat")))
+    }
+
+    fn read(file: &Path) -> Option<Self> {
+        let stat = plumbing::proc::stat(file)?;
         Some(Self {
-            name: name.to_owned(),
-            is_dead: matches!(*fields.first()?, "Z" | "X"),
-            is_active: matches!(*fields.first()?, "R" | "D"),
-            parent: field(4)?.try_into().ok()?,
-            session: field(6)?.try_into().ok()?,
-            has_called_exec: field(9)? & FORKED_WITHOUT_EXEC == 0,
-            cpu_ticks: field(14)? + field(15)?,
-            started_ticks: field(22)?,
+            name: stat.comm,
+            is_dead: matches!(stat.state, 'Z' | 'X'),
+            is_active: matches!(stat.state, 'R' | 'D'),
+            parent: stat.ppid.try_into().ok()?,
+            session: stat.session.try_into().ok()?,
+            has_called_exec: stat.flags & FORKED_WITHOUT_EXEC == 0,
+            cpu_ticks: stat.utime + stat.stime,
+            started_ticks: stat.starttime,
         })
     }
 }

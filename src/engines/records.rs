@@ -1,13 +1,13 @@
 //! Reads and atomically replaces the service's small state files, called records.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use log_format::event::Problem;
+use plumbing::whole_file::{self, Draft};
 use rustix::fs::{FileType, Mode, OFlags};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,6 +18,9 @@ use crate::problem::IoContext;
 const MAX_BYTES: u64 = 4 << 20;
 /// How many bytes from the end of a log file an error message quotes.
 const TAIL_BYTES: usize = 300;
+
+/// Puts a draft in its place, with or without a sync.
+type Commit = fn(Draft, &[u8]) -> io::Result<()>;
 
 /// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
@@ -31,24 +34,24 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Proble
 
 /// Replaces a JSON file atomically and syncs it, so that it survives a power cut.
 pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
-    replace(path, value, File::sync_all)
+    replace(path, value, Draft::commit)
 }
 
 /// The same for any bytes.
 pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    replace_bytes(path, bytes, File::sync_all)
+    replace_bytes(path, bytes, Draft::commit)
 }
 
 /// Replaces a JSON file that is meaningless after a reboot. It skips the sync, so it does not wait
 /// for a busy disk.
 pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Result<(), Problem> {
-    replace(path, value, |_| Ok(()))
+    replace(path, value, Draft::commit_without_sync)
 }
 
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, |_| Ok(())) }
+    if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, Draft::commit_without_sync) }
 }
 
 /// The same with a sync.
@@ -60,20 +63,16 @@ fn has(path: &Path, bytes: &[u8]) -> bool {
     open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes)
 }
 
-fn replace(path: &Path, value: &impl Serialize, sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
-    replace_bytes(path, &serde_json::to_vec(value).doing(format_args!("write {}", path.display()))?, sync)
+fn replace(path: &Path, value: &impl Serialize, commit: Commit) -> Result<(), Problem> {
+    replace_bytes(path, &serde_json::to_vec(value).doing(format_args!("write {}", path.display()))?, commit)
 }
 
-fn replace_bytes(path: &Path, bytes: &[u8], sync: fn(&File) -> io::Result<()>) -> Result<(), Problem> {
+fn replace_bytes(path: &Path, bytes: &[u8], commit: Commit) -> Result<(), Problem> {
     let draft = path.with_extension("new");
     let steps = || {
-        // Remove any old draft first: a volume from another host could have a link of that name.
+        // A volume from another host could have a folder of that name.
         remove(&draft)?;
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
-        file.write_all(bytes)?;
-        sync(&file)?;
-        fs::rename(&draft, path)?;
-        path.parent().map_or(Ok(()), |folder| sync(&File::open(folder)?))
+        commit(Draft::at(&draft, path, whole_file::PRIVATE)?, bytes)
     };
     steps().doing(format_args!("write {}", path.display()))
 }

@@ -42,9 +42,8 @@ fn number_after(file: &Path, name: &str) -> Option<u64> {
 
 /// The mean of the processors.
 fn steal() -> Option<u64> {
-    let stat = fs::read_to_string("/proc/stat").ok()?;
-    let ticks: u64 = stat.split_whitespace().nth(8)?.parse().ok()?;
-    (ticks * TICK_MILLIS * 1_000).checked_div(stat.matches("\ncpu").count() as u64)
+    let ticks = plumbing::proc::processor_ticks()?;
+    (ticks.stolen * TICK_MILLIS * 1_000).checked_div(ticks.processors as u64)
 }
 
 fn buffer_drops(snmp: &str) -> Option<u64> {

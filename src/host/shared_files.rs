@@ -8,9 +8,9 @@
 #![expect(clippy::disallowed_methods, reason = "this shell keeps files")]
 
 use std::collections::BTreeSet;
-use std::fs::{self, DirEntry, File, OpenOptions};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::fs::{self, DirEntry, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -19,6 +19,7 @@ use log_format::disk::{Disk as _, StdDisk};
 use log_format::event::{FileDigest, SharedFile};
 use log_format::reserve::SpaceLimits;
 use log_format::seal::hex;
+use plumbing::whole_file;
 use thiserror::Error;
 
 /// Maximum size of a file: its readers hold it in memory.
@@ -172,14 +173,9 @@ impl SharedFiles {
     }
 
     fn write(&self, digest: FileDigest, bytes: &[u8]) -> io::Result<()> {
-        let path = self.path(digest);
-        let new = path.with_extension("new"); // One that is left behind is removed as unreferenced.
         fs::create_dir_all(&self.folder)?;
-        let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&new)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        File::open(&self.folder)?.sync_all()
+        // A draft that is left behind is removed as unreferenced.
+        whole_file::replace(&self.path(digest), bytes, whole_file::PRIVATE)
     }
 
     fn entries(&self) -> impl Iterator<Item = DirEntry> {

@@ -27,7 +27,7 @@ pub(crate) fn state_hash(ports::StateHash { index, hash }: ports::StateHash) -> 
 
 /// A hash as people write it.
 pub(crate) fn hex(hash: &[u8; 32]) -> String {
-    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(hash)
 }
 
 fn firewall_of(FirewallStatus { mode, reason, provisional: _ }: FirewallStatus) -> HostFirewall {

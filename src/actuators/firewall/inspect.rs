@@ -42,7 +42,8 @@ pub(super) enum Comparison {
 
 /// Whose a table is.
 pub(super) fn owner(netlink: &mut Netlink, place: Place<'_>) -> Result<Owner, NetlinkError> {
-    let marked = netlink.table(place, |table| table.comment(attribute::TABLE_USERDATA) == Some(MARK))?;
+    let marked =
+        netlink.table(place, |table| parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK))?;
     Ok(match marked {
         None => Owner::Nobody,
         Some(true) => Owner::Ours,
@@ -69,7 +70,7 @@ pub(super) fn standing(
         .collect();
     let rules = netlink.list(Verb::GetRule, place, |rule| {
         // A rule without a comment is not ours: it counts as one with an empty comment.
-        let comment = rule.comment(attribute::RULE_USERDATA).unwrap_or_default();
+        let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default();
         (rule.text(attribute::RULE_CHAIN) == Some(CHAIN)).then(|| comment.to_owned())
     })?;
     if !sets_fit(&sets) || chains.iter().any(|chain| chain.name != CHAIN) {

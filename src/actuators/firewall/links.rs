@@ -7,62 +7,10 @@ use std::io;
 use std::iter::successors;
 use std::net::IpAddr;
 
-use netlink_sys::{Socket, SocketAddr};
-
-use super::parse::{Attributes, Body, Message, Messages};
-
-/// `NETLINK_ROUTE`
-const PROTOCOL: isize = 0;
-/// Bytes of one datagram: the kernel fills at most 32 KiB at a time.
-const DATAGRAM_BYTES: usize = 64 * 1024;
-/// Datagrams of one listing: each holds a device at least.
-const MAX_DATAGRAMS: u32 = 65_536;
-/// How often a listing is asked for again that changed halfway.
-const MAX_LISTINGS: u32 = 16;
+use plumbing::netlink;
 
 /// Devices on top of each other: the kernel's `MAX_NEST_DEV`.
 const MAX_STACKED: usize = 8;
-
-/// `RTM_GETLINK`
-const GET_LINK: u16 = 18;
-/// `NLM_F_REQUEST | NLM_F_DUMP`
-const REQUEST_ALL: u16 = 0x301;
-/// Bytes of an ifinfomsg: family u8, nothing u8, hardware u16, number i32, flags u32, change u32.
-const LINK_BYTES: usize = 16;
-/// `IFLA_IFNAME`
-const NAME: u16 = 3;
-/// `IFLA_LINK`
-const LOWER: u16 = 5;
-/// `IFLA_MASTER`
-const MASTER: u16 = 10;
-/// `IFLA_LINKINFO`
-const INFO: u16 = 18;
-/// `IFLA_INFO_KIND`
-const INFO_KIND: u16 = 1;
-/// `IFLA_AF_SPEC`
-const OF_FAMILIES: u16 = 26;
-/// `AF_INET` with `IFLA_INET_CONF`, and `AF_INET6` with `IFLA_INET6_CONF`. The first number in
-/// either is the setting `forwarding`.
-const SETTINGS: [(u16, u16); 2] = [(2, 1), (10, 2)];
-/// `IFLA_GROUP`
-const GROUP: u16 = 27;
-/// `IFLA_EXT_MASK`
-const ASKED: u16 = 29;
-/// `RTEXT_FILTER_SKIP_STATS`
-const WITHOUT_COUNTS: u32 = 8;
-/// `IFLA_LINK_NETNSID`
-const LOWER_IS_ELSEWHERE: u16 = 37;
-
-/// `RTM_GETADDR`
-const GET_ADDRESS: u16 = 22;
-/// Bytes of an ifaddrmsg: family u8, prefix length u8, flags u8, scope u8, device's number u32.
-const ADDRESS_BYTES: usize = 8;
-/// `IFA_ADDRESS`: of a point-to-point device it is the other end's.
-const ADDRESS: u16 = 1;
-/// `IFA_LOCAL`
-const OWN_ADDRESS: u16 = 2;
-/// `RT_SCOPE_LINK`: the address is of no use beyond the device's own link.
-const SCOPE_LINK: u8 = 253;
 
 /// `ARPHRD_ETHER`
 const ETHERNET: u16 = 1;
@@ -130,7 +78,7 @@ impl Device {
 /// Every device but the loopback device, in the kernel's order.
 pub fn devices() -> io::Result<Vec<Device>> {
     let mut addresses: BTreeMap<u32, Vec<IpAddr>> = BTreeMap::new();
-    for (number, address) in listed(&address_request(), own_address)? {
+    for (number, address) in netlink::addresses_beyond_links()? {
         addresses.entry(number).or_default().push(address);
     }
     let links = links()?;
@@ -179,100 +127,29 @@ pub fn tunnelled_bridges() -> io::Result<Vec<String>> {
 
 /// Every device.
 pub(crate) fn links() -> io::Result<Vec<Link>> {
-    listed(&link_request(), link)
+    // A name that is not UTF-8 could not be given back to the kernel.
+    let named = netlink::links()?.into_iter().filter(|link| !link.name.contains(char::REPLACEMENT_CHARACTER));
+    Ok(named.map(classified).collect())
 }
 
-/// Everything that the kernel lists on a request, as `read` takes it from each message.
-fn listed<T>(request: &[u8], read: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
-    let mut socket = Socket::new(PROTOCOL)?;
-    socket.bind_auto()?;
-    socket.connect(&SocketAddr::new(0, 0))?;
-    socket.set_non_blocking(true)?;
-    for _ in 0..MAX_LISTINGS {
-        if let Some(things) = list(&socket, request, read)? {
-            return Ok(things);
-        }
-    }
-    Err(io::Error::other("they change faster than they can be listed"))
-}
-
-/// `None`: something changed meanwhile.
-fn list<T>(socket: &Socket, request: &[u8], read: fn(&[u8]) -> Option<T>) -> io::Result<Option<Vec<T>>> {
-    socket.send(request, 0)?;
-    let (mut things, mut is_whole) = (Vec::new(), true);
-    let mut answer = Vec::with_capacity(DATAGRAM_BYTES);
-    for _ in 0..MAX_DATAGRAMS {
-        answer.clear();
-        socket.recv(&mut answer, 0)?;
-        for message in Messages(&answer) {
-            let Message { body, interrupted, payload, .. } = message.map_err(io::Error::other)?;
-            is_whole &= !interrupted;
-            match body {
-                Body::Done | Body::Acknowledged => return Ok(is_whole.then_some(things)),
-                Body::Refused(number) => return Err(io::Error::from_raw_os_error(number)),
-                Body::Thing(_) => things.extend(read(payload)),
-            }
-        }
-    }
-    Err(io::Error::other("the list has no end"))
-}
-
-fn link_request() -> Vec<u8> {
-    let mut bytes = Vec::new();
-    bytes.extend_from_slice(&40_u32.to_ne_bytes());
-    bytes.extend_from_slice(&GET_LINK.to_ne_bytes());
-    bytes.extend_from_slice(&REQUEST_ALL.to_ne_bytes());
-    bytes.extend_from_slice(&[0; 8 + LINK_BYTES]);
-    bytes.extend_from_slice(&8_u16.to_ne_bytes());
-    bytes.extend_from_slice(&ASKED.to_ne_bytes());
-    bytes.extend_from_slice(&WITHOUT_COUNTS.to_ne_bytes());
-    bytes
-}
-
-fn address_request() -> Vec<u8> {
-    let mut bytes = Vec::new();
-    bytes.extend_from_slice(&24_u32.to_ne_bytes());
-    bytes.extend_from_slice(&GET_ADDRESS.to_ne_bytes());
-    bytes.extend_from_slice(&REQUEST_ALL.to_ne_bytes());
-    bytes.extend_from_slice(&[0; 8 + ADDRESS_BYTES]);
-    bytes
-}
-
-/// A device's number and an address of it.
-fn own_address(payload: &[u8]) -> Option<(u32, IpAddr)> {
-    let (head, attributes) = payload.split_at_checked(ADDRESS_BYTES)?;
-    let number = u32::from_ne_bytes(*head.get(4..)?.first_chunk()?);
-    let attributes = Attributes::of(attributes);
-    let address = attributes.address(OWN_ADDRESS).or_else(|| attributes.address(ADDRESS))?;
-    (*head.get(3)? < SCOPE_LINK).then_some((number, address))
-}
-
-fn link(payload: &[u8]) -> Option<Link> {
-    let (head, attributes) = payload.split_at_checked(LINK_BYTES)?;
-    let hardware = u16::from_ne_bytes(*head.get(2..)?.first_chunk()?);
-    let attributes = Attributes::of(attributes);
-    let kind = match (hardware, attributes.inside(INFO).text(INFO_KIND)) {
+fn classified(link: netlink::Link) -> Link {
+    let kind = match (link.hardware, link.kind.as_str()) {
         (LOOPBACK, _) => Kind::Loopback,
-        (_, Some("bridge")) => Kind::Bridge,
-        (_, Some("vlan")) => Kind::Vlan,
-        (_, None | Some("bond" | "team" | "vxlan" | "geneve" | "gretap" | "ip6gretap")) => Kind::Uplink,
-        (_, Some(_)) => Kind::Other,
+        (_, "bridge") => Kind::Bridge,
+        (_, "vlan") => Kind::Vlan,
+        (_, "" | "bond" | "team" | "vxlan" | "geneve" | "gretap" | "ip6gretap") => Kind::Uplink,
+        (_, _) => Kind::Other,
     };
-    let lower = attributes.native(LOWER).filter(|_| attributes.native(LOWER_IS_ELSEWHERE).is_none());
-    let forwards = SETTINGS.iter().any(|(family, settings)| {
-        attributes.inside(OF_FAMILIES).inside(*family).native(*settings).is_some_and(|value| value != 0)
-    });
-    Some(Link {
-        forwards,
-        name: attributes.text(NAME)?.to_owned(),
-        number: u32::from_ne_bytes(*head.get(4..)?.first_chunk()?),
-        master: attributes.native(MASTER),
-        lower,
+    Link {
+        name: link.name,
+        number: link.number,
+        master: link.master,
+        lower: link.parent.filter(|_| link.peer_namespace.is_none()),
         kind,
-        has_ethernet: matches!(hardware, ETHERNET | LOOPBACK),
-        is_tunnelled: kind != Kind::Other
-            && attributes.native(GROUP) == Some(log_format::event::NetworkRouting::DEVICE_GROUP),
-    })
+        has_ethernet: matches!(link.hardware, ETHERNET | LOOPBACK),
+        is_tunnelled: kind != Kind::Other && link.group == log_format::event::NetworkRouting::DEVICE_GROUP,
+        forwards: link.forwards,
+    }
 }
 
 #[cfg(test)]

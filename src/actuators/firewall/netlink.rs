@@ -4,9 +4,10 @@
 use std::io;
 
 use netlink_sys::{Socket, SocketAddr};
+use plumbing::netlink::{Attributes, Body, Malformed, Message, Messages};
 
 use super::flows::Tracked;
-use super::parse::{Attributes, Body, Malformed, Message, Messages};
+use super::parse::attributes_of;
 use super::sets::SetId;
 use super::wire::{Answer, ElementStep, Encoder, Place, Step, Verb, attribute};
 
@@ -307,7 +308,7 @@ where {
                 match body {
                     Body::Acknowledged | Body::Done => return Ok(ending),
                     Body::Refused(number) => return Err(refused(number)),
-                    Body::Thing(attributes) => each(attributes),
+                    Body::Thing(payload) => each(attributes_of(payload)),
                 }
             }
         }

@@ -4,10 +4,11 @@
 use std::io;
 
 use netlink_sys::Socket;
+use plumbing::netlink::{Body, Message, Messages};
 
 use super::layout::TableName;
 use super::netlink::{DATAGRAM_BYTES, PROTOCOL, errno};
-use super::parse::{Body, Message, Messages};
+use super::parse::attributes_of;
 use super::wire::{Verb, attribute};
 
 /// `NFNLGRP_NFTABLES`
@@ -58,6 +59,6 @@ impl Notices {
     fn concerns_table(&self, message: &Message<'_>) -> bool {
         let is_element = [Verb::NewElement, Verb::DeleteElement].map(Verb::number).contains(&message.kind);
         let Body::Thing(thing) = message.body else { return false };
-        !is_element && thing.text(attribute::TABLE) == Some(self.table.get())
+        !is_element && attributes_of(thing).text(attribute::TABLE) == Some(self.table.get())
     }
 }

@@ -72,7 +72,7 @@ pub(super) fn chains(
 
 /// Tells the rules of one chain from all others.
 pub(super) fn hash(rules: &[String]) -> String {
-    Sha256::digest(rules.join("\n")).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(Sha256::digest(rules.join("\n")).split_at(8).0)
 }
 
 fn list_rules(partition: &PartitionRules) -> Vec<String> {

@@ -289,7 +289,7 @@ fn named(ports: &str) -> String {
     if ports.len() <= NAMED_PORTS {
         return ports.to_owned();
     }
-    let hash: String = Sha256::digest(ports).iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let hash = data_encoding::HEXLOWER.encode(Sha256::digest(ports).split_at(8).0);
     format!("{}... {hash}", ports.get(..NAMED_PORTS / 2).unwrap_or_default())
 }
 

@@ -1,28 +1,21 @@
-//! Netlink messages for nf_tables, byte by byte (`linux/netlink.h`, `linux/netfilter/nfnetlink.h`,
-//! `nf_tables.h`).
+//! Netlink messages for nf_tables (`linux/netfilter/nfnetlink.h`, `nf_tables.h`).
 //!
-//! ```text
-//! nlmsghdr   length u32 | type u16 | flags u16 | sequence u32 | port u32
-//! nfgenmsg   family u8 | version u8 | resource u16
-//! attribute  length u16 | type u16 | value | zeros up to a multiple of 4
-//! ```
-//!
-//! Numbers are in the machine's byte order. The resource, and numbers inside attributes, are in
-//! network byte order.
+//! Each begins with an `nfgenmsg`: family u8, version u8, resource u16. The resource, and numbers
+//! inside attributes, are in network byte order.
 
 use std::time::Duration;
+
+use plumbing::netlink::{
+    NLA_F_NESTED, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REQUEST, Writer,
+};
 
 use super::flows::Tracked;
 use super::layout::TableFamily;
 use super::ranges::{Range, Side, Single};
 use super::sets::{Family, Holds, SetId};
 
-/// Bytes of an nlmsghdr.
-pub(super) const HEADER_BYTES: usize = 16;
 /// Bytes of an nfgenmsg.
 pub(super) const GENERIC_BYTES: usize = 4;
-/// Everything in netlink begins at a multiple of this.
-pub(super) const ALIGNMENT: usize = 4;
 
 /// The nf_tables subsystem (`NFNL_SUBSYS_NFTABLES`), the upper byte of its message types.
 const SUBSYSTEM: u16 = 10;
@@ -30,8 +23,6 @@ const SUBSYSTEM: u16 = 10;
 const BATCH_BEGIN: u16 = 16;
 /// Commits a transaction (`NFNL_MSG_BATCH_END`).
 const BATCH_END: u16 = 17;
-/// Marks an attribute whose value is attributes (`NLA_F_NESTED`).
-const NESTED: u16 = 0x8000;
 /// Marks the first address after a range (`NFT_SET_ELEM_INTERVAL_END`).
 pub(super) const INTERVAL_END: u32 = 1;
 
@@ -76,17 +67,6 @@ impl Verb {
         (SUBSYSTEM << 8) | self as u16
     }
 }
-
-/// `NLM_F_REQUEST`
-const REQUEST: u16 = 1;
-/// `NLM_F_ACK`
-const ACK: u16 = 4;
-/// `NLM_F_ROOT | NLM_F_MATCH`
-const DUMP: u16 = 0x300;
-/// `NLM_F_EXCL`
-const EXCLUSIVE: u16 = 0x200;
-/// `NLM_F_CREATE`
-const CREATE: u16 = 0x400;
 
 /// Attribute types, by the message or attribute that they stand in.
 pub(super) mod attribute {
@@ -198,8 +178,8 @@ pub(super) enum Step {
 impl Step {
     const fn message(self) -> (Verb, u16, Option<Duration>) {
         match self {
-            Self::Add { timeout } => (Verb::NewElement, CREATE | EXCLUSIVE, timeout),
-            Self::Touch => (Verb::NewElement, CREATE, None),
+            Self::Add { timeout } => (Verb::NewElement, NLM_F_CREATE | NLM_F_EXCL, timeout),
+            Self::Touch => (Verb::NewElement, NLM_F_CREATE, None),
             Self::Remove | Self::Flush => (Verb::DeleteElement, 0, None),
         }
     }
@@ -228,36 +208,32 @@ pub(super) struct ElementStep {
 /// Writes messages one after the other.
 #[derive(Debug, Default)]
 pub(super) struct Encoder {
-    bytes: Vec<u8>,
+    writer: Writer,
 }
-
-/// Where something began whose length is not yet known.
-#[derive(Debug, Clone, Copy)]
-struct Begun(usize);
 
 impl Encoder {
     /// What was written so far.
     pub(super) fn bytes(&self) -> &[u8] {
-        &self.bytes
+        self.writer.bytes()
     }
 
     /// Forgets what was written and keeps the memory.
     pub(super) fn clear(&mut self) {
-        self.bytes.clear();
+        self.writer.clear();
     }
 
     /// Opens a transaction.
     pub(super) fn begin_batch(&mut self, sequence: u32) {
-        let begun = self.begin(BATCH_BEGIN, REQUEST, sequence);
+        let begun = self.writer.begin(BATCH_BEGIN, NLM_F_REQUEST, sequence);
         self.generic(0, SUBSYSTEM);
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// Commits a transaction.
     pub(super) fn end_batch(&mut self, sequence: u32) {
-        let begun = self.begin(BATCH_END, REQUEST, sequence);
+        let begun = self.writer.begin(BATCH_END, NLM_F_REQUEST, sequence);
         self.generic(0, SUBSYSTEM);
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// Many single addresses that come or go, in one message within a transaction.
@@ -269,29 +245,29 @@ impl Encoder {
         sequence: u32,
     ) {
         let (verb, flags, timeout) = step.message();
-        let begun = self.begin(verb.number(), REQUEST | ACK | flags, sequence);
+        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.text(attribute::LIST_SET, set.name());
-        let list = self.begin_nest(attribute::LIST_ELEMENTS);
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.text(attribute::LIST_SET, set.name());
+        let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         addresses
             .iter()
             .for_each(|at| self.set_element(set, Single { at: *at, port: 0, to: 0 }, Side::Opening, timeout));
-        self.end_attribute(list);
-        self.end_message(begun);
+        self.writer.end_attribute(list);
+        self.writer.end_message(begun);
     }
 
     /// One change of a set, within a transaction.
     pub(super) fn element(&mut self, place: Place<'_>, change: ElementStep, sequence: u32, answer: Answer) {
         let (verb, flags, timeout) = change.step.message();
-        let begun = self.begin(verb.number(), REQUEST | flags | flag(answer), sequence);
+        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | flags | flag(answer), sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.text(attribute::LIST_SET, change.set.name());
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.text(attribute::LIST_SET, change.set.name());
         if change.step == Step::Flush {
-            return self.end_message(begun);
+            return self.writer.end_message(begun);
         }
-        let list = self.begin_nest(attribute::LIST_ELEMENTS);
+        let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         let ends = match change.set.holds() {
             Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses => 1,
             Holds::TimedPairs | Holds::TimedPairPorts => 1,
@@ -300,82 +276,82 @@ impl Encoder {
         for end in change.range.ends(change.set.family).take(ends) {
             self.set_element(change.set, Single { at: end.at, ..change.range.only() }, end.side, timeout);
         }
-        self.end_attribute(list);
-        self.end_message(begun);
+        self.writer.end_attribute(list);
+        self.writer.end_message(begun);
     }
 
     /// Deletes a table with everything in it, within a transaction.
     pub(super) fn delete_table(&mut self, place: Place<'_>, sequence: u32) {
-        let begun = self.begin(Verb::DeleteTable.number(), REQUEST | ACK, sequence);
+        let begun = self.writer.begin(Verb::DeleteTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.end_message(begun);
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.end_message(begun);
     }
 
     /// Asks for one table.
     pub(super) fn get_table(&mut self, place: Place<'_>, sequence: u32) {
-        let begun = self.begin(Verb::GetTable.number(), REQUEST | ACK, sequence);
+        let begun = self.writer.begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.end_message(begun);
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.end_message(begun);
     }
 
     /// Asks how often the rules of this namespace were changed.
     pub(super) fn get_generation(&mut self, sequence: u32) {
-        let begun = self.begin(Verb::GetGeneration.number(), REQUEST | ACK, sequence);
+        let begun = self.writer.begin(Verb::GetGeneration.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(0, 0);
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// Asks for everything of a kind in a table. (The kernel lists chains of all tables of the
     /// family.)
     pub(super) fn dump(&mut self, verb: Verb, place: Place<'_>, sequence: u32) {
-        let begun = self.begin(verb.number(), REQUEST | DUMP, sequence);
+        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
+        self.writer.text(attribute::TABLE, place.table);
         if verb == Verb::GetObject {
-            self.attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
+            self.writer.attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
         }
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// Asks for the elements of a set.
     pub(super) fn dump_elements(&mut self, place: Place<'_>, set: &str, sequence: u32) {
-        let begun = self.begin(Verb::GetElement.number(), REQUEST | DUMP, sequence);
+        let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.text(attribute::LIST_SET, set);
-        self.end_message(begun);
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.text(attribute::LIST_SET, set);
+        self.writer.end_message(begun);
     }
 
     /// Asks for one element of a set.
     pub(super) fn get_element(&mut self, place: Place<'_>, (set, at): (SetId, u128), sequence: u32) {
-        let begun = self.begin(Verb::GetElement.number(), REQUEST | ACK, sequence);
+        let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(place.family.number(), 0);
-        self.text(attribute::TABLE, place.table);
-        self.text(attribute::LIST_SET, set.name());
-        let list = self.begin_nest(attribute::LIST_ELEMENTS);
+        self.writer.text(attribute::TABLE, place.table);
+        self.writer.text(attribute::LIST_SET, set.name());
+        let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         self.set_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);
-        self.end_attribute(list);
-        self.end_message(begun);
+        self.writer.end_attribute(list);
+        self.writer.end_message(begun);
     }
 
     /// Asks for everything that connection tracking remembers.
     pub(super) fn dump_flows(&mut self, sequence: u32) {
-        let begun = self.begin(GET_FLOW, REQUEST | DUMP, sequence);
+        let begun = self.writer.begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(0, 0);
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// Has connection tracking forget a connection.
     pub(super) fn delete_flow(&mut self, flow: &Tracked, sequence: u32) {
-        let begun = self.begin(DELETE_FLOW, REQUEST | ACK, sequence);
+        let begun = self.writer.begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(if flow.source.is_ipv4() { AF_INET } else { AF_INET6 }, 0);
-        self.attribute(attribute::FLOW_ORIGINAL | NESTED, &flow.tuple);
+        self.writer.attribute(attribute::FLOW_ORIGINAL | NLA_F_NESTED, &flow.tuple);
         if let Some(zone) = &flow.zone {
-            self.attribute(attribute::FLOW_ZONE, zone);
+            self.writer.attribute(attribute::FLOW_ZONE, zone);
         }
-        self.end_message(begun);
+        self.writer.end_message(begun);
     }
 
     /// One element of a set.
@@ -386,94 +362,36 @@ impl Encoder {
         side: Side,
         timeout: Option<Duration>,
     ) {
-        let element = self.begin_nest(attribute::LIST_ELEMENT);
-        let key = self.begin_nest(attribute::ELEMENT_KEY);
-        let value = self.begin_attribute(attribute::DATA_VALUE);
+        let element = self.writer.begin_nest(attribute::LIST_ELEMENT);
+        let key = self.writer.begin_nest(attribute::ELEMENT_KEY);
+        let value = self.writer.begin_attribute(attribute::DATA_VALUE);
         for address in std::iter::once(at).chain(set.holds().has_destination().then_some(to)) {
             match set.family {
                 Family::V4 => {
-                    self.bytes.extend_from_slice(&u32::try_from(address).unwrap_or(u32::MAX).to_be_bytes());
+                    self.writer.extend(&u32::try_from(address).unwrap_or(u32::MAX).to_be_bytes());
                 }
-                Family::V6 => self.bytes.extend_from_slice(&address.to_be_bytes()),
+                Family::V6 => self.writer.extend(&address.to_be_bytes()),
             }
         }
         if set.holds().has_port() {
-            self.bytes.extend_from_slice(&port.to_be_bytes());
-            self.bytes.extend_from_slice(&[0; 2]);
+            self.writer.extend(&port.to_be_bytes());
+            self.writer.extend(&[0; 2]);
         }
-        self.end_attribute(value);
-        self.end_attribute(key);
+        self.writer.end_attribute(value);
+        self.writer.end_attribute(key);
         if side == Side::Closing {
-            self.attribute(attribute::ELEMENT_FLAGS, &INTERVAL_END.to_be_bytes());
+            self.writer.attribute(attribute::ELEMENT_FLAGS, &INTERVAL_END.to_be_bytes());
         }
         if let Some(timeout) = timeout {
-            self.attribute(attribute::ELEMENT_TIMEOUT, &milliseconds(timeout).to_be_bytes());
+            self.writer.attribute(attribute::ELEMENT_TIMEOUT, &milliseconds(timeout).to_be_bytes());
         }
-        self.end_attribute(element);
-    }
-
-    /// The nlmsghdr of a message.
-    fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> Begun {
-        let begun = Begun(self.bytes.len());
-        self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
-        self.bytes.extend_from_slice(&kind.to_ne_bytes());
-        self.bytes.extend_from_slice(&flags.to_ne_bytes());
-        self.bytes.extend_from_slice(&sequence.to_ne_bytes());
-        self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
-        begun
+        self.writer.end_attribute(element);
     }
 
     /// The nfgenmsg of a message.
     fn generic(&mut self, family: u8, resource: u16) {
-        self.bytes.extend_from_slice(&[family, 0]);
-        self.bytes.extend_from_slice(&resource.to_be_bytes());
-    }
-
-    /// Writes the length of a message.
-    fn end_message(&mut self, begun: Begun) {
-        let length = u32::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u32::MAX);
-        self.patch(begun, &length.to_ne_bytes());
-    }
-
-    /// A text with its closing zero.
-    fn text(&mut self, kind: u16, text: &str) {
-        let begun = self.begin_attribute(kind);
-        self.bytes.extend_from_slice(text.as_bytes());
-        self.bytes.push(0);
-        self.end_attribute(begun);
-    }
-
-    /// A plain value.
-    fn attribute(&mut self, kind: u16, value: &[u8]) {
-        let begun = self.begin_attribute(kind);
-        self.bytes.extend_from_slice(value);
-        self.end_attribute(begun);
-    }
-
-    /// An attribute that holds attributes.
-    fn begin_nest(&mut self, kind: u16) -> Begun {
-        self.begin_attribute(kind | NESTED)
-    }
-
-    fn begin_attribute(&mut self, kind: u16) -> Begun {
-        let begun = Begun(self.bytes.len());
-        self.bytes.extend_from_slice(&0_u16.to_ne_bytes());
-        self.bytes.extend_from_slice(&kind.to_ne_bytes());
-        begun
-    }
-
-    /// Writes the length of an attribute, and the zeros behind it.
-    fn end_attribute(&mut self, begun: Begun) {
-        let length = u16::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u16::MAX);
-        self.patch(begun, &length.to_ne_bytes());
-        self.bytes.resize(self.bytes.len().next_multiple_of(ALIGNMENT), 0);
-    }
-
-    fn patch(&mut self, begun: Begun, value: &[u8]) {
-        let field = self.bytes.get_mut(begun.0..);
-        if let Some(field) = field.and_then(|rest| rest.get_mut(..value.len())) {
-            field.copy_from_slice(value);
-        }
+        self.writer.extend(&[family, 0]);
+        self.writer.extend(&resource.to_be_bytes());
     }
 }
 
@@ -485,7 +403,7 @@ fn milliseconds(timeout: Duration) -> u64 {
 const fn flag(answer: Answer) -> u16 {
     match answer {
         Answer::None => 0,
-        Answer::Acknowledge => ACK,
+        Answer::Acknowledge => NLM_F_ACK,
     }
 }
 

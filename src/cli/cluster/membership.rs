@@ -14,6 +14,7 @@ use config::installation::{Installation, USUAL_STATE};
 use config::provision::{self, Credentials, FirewallSwitch, Joined, NewHost, Provisioned};
 use consensus::rt::join::{self, Certified, HostKey, JoinToken};
 use consensus::rt::tls::authority_hash;
+use data_encoding::HEXLOWER;
 use log_format::event::LEVEL;
 use log_format::ids::JoinTokenId;
 use node::wire::{JoinAnswer, JoinDetails};
@@ -234,7 +235,7 @@ fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToke
         Role::VoterCapable => HostRole::VoterCapable,
         Role::SensorOnly => HostRole::SensorOnly,
     };
-    let verifier: String = verifier.iter().map(|byte| format!("{byte:02x}")).collect();
+    let verifier = HEXLOWER.encode(&verifier);
     let id = JoinTokenId::new(id).to_string();
     let body = PostJoinToken { id, verifier, role, seconds: minutes.saturating_mul(60) };
     ask::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
@@ -247,8 +248,7 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
         let cluster: Cluster = ask::get(host, "/cluster")?;
         let digits = cluster.authorities.first().map_or("", String::as_str);
-        let byte = |at: usize| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok();
-        let hash = (0..32).map_while(byte).collect::<Vec<u8>>().try_into().ok();
+        let hash = HEXLOWER.decode(digits.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
     }
     let ca = host.load()?.cluster.ca;

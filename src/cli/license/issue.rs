@@ -9,6 +9,7 @@ use anyhow::{Context as _, anyhow};
 use clap::Args;
 use log_format::event::LicenseTerms;
 use log_format::time::Timestamp;
+use plumbing::whole_file;
 use projections::license::{LicenseFile, fingerprint, read_customer, read_key};
 use projections::read::moment;
 use projections::times::{self, Span};
@@ -74,10 +75,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     let path = out.join(format!("{}.license", terms.key));
     // A web server never sends half a file.
-    let new = path.with_extension("new");
+    let file = LicenseFile::sign(&terms, &signer).to_string();
     fs::create_dir_all(out)
-        .and_then(|()| fs::write(&new, LicenseFile::sign(&terms, &signer).to_string()))
-        .and_then(|()| fs::rename(&new, &path))
+        .and_then(|()| whole_file::replace(&path, file.as_bytes(), whole_file::USUAL))
         .with_context(|| format!("write {}", path.display()))?;
     if terms.expires_at <= terms.issued_at {
         eprintln!("warning: {} is in the past, so no cluster accepts this licence", moment(*expires));

@@ -1,13 +1,13 @@
 //! Runs the system's tools, and writes its files.
 
 use std::fs::{self, File, Permissions};
-use std::io::Write;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use plumbing::whole_file::{self, Draft};
 
 use crate::Failure;
 
@@ -70,13 +70,10 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
 pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let write = || {
         // The dot hides it from tools that read a whole folder.
-        let new = path.with_file_name(".palisade-new");
-        let mut file = File::create(&new)?;
-        file.set_permissions(path.metadata().map_or(Permissions::from_mode(0o644), |old| old.permissions()))?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(new, path)?;
-        File::open(path.parent().unwrap_or(path))?.sync_all()
+        let draft = Draft::at(&path.with_file_name(".palisade-new"), path, whole_file::PRIVATE)?;
+        let mode = path.metadata().map_or(Permissions::from_mode(0o644), |old| old.permissions());
+        draft.file().set_permissions(mode)?;
+        draft.commit(text.as_bytes())
     };
     write().with_context(|| format!("write {}", path.display()))
 }

@@ -183,10 +183,10 @@ impl<'a> Cgroups<'a> {
     }
 
     fn busiest_processes(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
-        let stat =
-            |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
-        let before: Vec<_> =
-            members.into_iter().filter_map(|id| Some((id, stat(id)?.cpu_ticks, Instant::now()))).collect();
+        let before: Vec<_> = members
+            .into_iter()
+            .filter_map(|id| Some((id, Stat::of(id)?.cpu_ticks, Instant::now())))
+            .collect();
         thread::sleep(CPU_SAMPLE_TIME);
         let measure = |(id, ticks, since): (u32, u64, Instant)| {
             let process = Process::open(id)?;

@@ -108,8 +108,7 @@ impl CommandProcesses {
 
     /// Adds the processes that have started since the last search, and forgets those that are gone.
     fn search(&mut self) -> BTreeSet<(u32, u64)> {
-        let stat = |id| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
-        let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, stat(id)?))).collect();
+        let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, Stat::of(id)?))).collect();
         // In this order a parent comes before its children.
         all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
         let (known, mut ids) = (std::mem::take(&mut self.ids_and_start_times), BTreeSet::new());

@@ -109,7 +109,7 @@ fn removal(table: &str) -> String {
 fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     let mut requests = String::new();
     for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|own| !own.is_empty()) {
-        let start = String::from_iter(token.bytes().take(COMPARED_BYTES).map(|byte| format!("{byte:02x}")));
+        let start = data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
         requests.extend(HEADER_WORDS.map(|words| {
             let (offset, bits) = (32 * words + 8 * PATH.len(), 4 * start.len());
             format!("tcp doff {words} @th,{offset},{bits} 0x{start} drop\n")

@@ -8,7 +8,7 @@ use aya::programs::{ProgramFd, SchedClassifier};
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::netlink::{self, NLM_F_ACK, new_attribute};
+use super::netlink::{self, NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, new_attribute, text_attribute};
 
 /// Distinguishes the classifier from another program's filter of the same priority.
 const HANDLE: u32 = 0x7061;
@@ -22,8 +22,6 @@ const RTM_NEWQDISC: u16 = 36;
 const RTM_DELQDISC: u16 = 37;
 const RTM_NEWTFILTER: u16 = 44;
 const RTM_DELTFILTER: u16 = 45;
-const NLM_F_EXCL: u16 = 0x200;
-const NLM_F_CREATE: u16 = 0x400;
 const TCA_KIND: u16 = 1;
 const TCA_OPTIONS: u16 = 2;
 const TCA_BPF_FD: u16 = 6;
@@ -129,10 +127,6 @@ fn change(kind: u16, flags: u16, body: &[u8]) -> io::Result<()> {
 /// A `tcmsg`, followed by the kind of its qdisc or filter.
 fn message(port: u32, [handle, parent, info]: [u32; 3], kind: &str) -> Vec<u8> {
     [[0, port, handle, parent, info].map(u32::to_ne_bytes).concat(), text_attribute(TCA_KIND, kind)].concat()
-}
-
-fn text_attribute(kind: u16, text: &str) -> Vec<u8> {
-    new_attribute(kind, &[text.as_bytes(), &[0]].concat())
 }
 
 /// The nanoseconds by which a time namespace puts this process's clock ahead of the kernel's.

@@ -11,7 +11,7 @@ use log_format::event::Problem;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::net::netlink::NETFILTER;
 
-use super::netlink::{NLM_F_DUMP, attribute, attributes, query, read_string};
+use super::netlink::{Attributes, NLM_F_DUMP, attribute, query, read_string, text_attribute};
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
@@ -120,9 +120,13 @@ pub(super) fn timed_elements(table: &str, set: &str) -> io::Result<Vec<(Vec<u8>,
 }
 
 fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec<u8>, Duration)>> {
-    let request = [header.into(), text(NFTA_SET_ELEM_LIST_TABLE, table), text(NFTA_SET_ELEM_LIST_SET, set)];
+    let request = [
+        header.into(),
+        text_attribute(NFTA_SET_ELEM_LIST_TABLE, table),
+        text_attribute(NFTA_SET_ELEM_LIST_SET, set),
+    ];
     let read = |body: &[u8]| {
-        let listed = attributes(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
+        let listed = Attributes::of(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
         Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))
     };
     match query(Some(NETFILTER), (NFT_MSG_GETSETELEM, NLM_F_DUMP), &request.concat(), read) {
@@ -135,13 +139,4 @@ fn timed_element(element: &[u8]) -> Option<(Vec<u8>, Duration)> {
     let key = attribute(attribute(element, NFTA_SET_ELEM_KEY)?, NFTA_DATA_VALUE)?;
     let millis = attribute(element, NFTA_SET_ELEM_EXPIRATION).and_then(|bytes| bytes.first_chunk().copied());
     Some((key.to_vec(), Duration::from_millis(millis.map_or(0, u64::from_be_bytes))))
-}
-
-/// An attribute that holds a string with its final zero.
-fn text(name: u16, value: &str) -> Vec<u8> {
-    let length = 4 + value.len() + 1;
-    let mut bytes = [length as u16, name].map(u16::to_ne_bytes).concat();
-    bytes.extend(value.as_bytes());
-    bytes.resize(length.next_multiple_of(4), 0);
-    bytes
 }

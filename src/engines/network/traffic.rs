@@ -5,7 +5,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use super::netlink::{NLM_F_DUMP, attributes, query};
+use super::netlink::{NLM_F_DUMP, attribute, query};
 
 // These constants are from rtnetlink(7) and `linux/if_link.h`.
 const RTM_GETSTATS: u16 = 94;
@@ -26,8 +26,7 @@ pub(crate) fn of_links() -> io::Result<BTreeMap<u32, Traffic>> {
     let request = [0, 0, 1_u32 << (IFLA_STATS_LINK_64 - 1)].map(u32::to_ne_bytes).concat();
     let links = query(None, (RTM_GETSTATS, NLM_F_DUMP), &request, |body| {
         let number = u32::from_ne_bytes(*body.get(4..)?.first_chunk()?);
-        let (_, counters) =
-            attributes(body.get(MESSAGE_BYTES..)?).find(|(kind, _)| *kind == IFLA_STATS_LINK_64)?;
+        let counters = attribute(body.get(MESSAGE_BYTES..)?, IFLA_STATS_LINK_64)?;
         // `rtnl_link_stats64` begins with the two counts of packets, then those of bytes.
         let counter = |place: usize| Some(u64::from_ne_bytes(*counters.get(place * 8..)?.first_chunk()?));
         Some((number, Traffic { received_bytes: counter(2)?, sent_bytes: counter(3)? }))

@@ -215,11 +215,7 @@ fn require<'a>(variables: &Variables<'a>, kind: &str, names: [&str; 2]) -> Resul
 }
 
 fn percent_encoded(text: &str) -> String {
-    let encode = |byte: u8| match byte.is_ascii_alphanumeric() {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
+    percent_encoding::utf8_percent_encode(text, percent_encoding::NON_ALPHANUMERIC).to_string()
 }
 
 /// The text of a key or a certificate. A variable has one line, so it may hold the file in Base64.

@@ -63,14 +63,13 @@ impl Service {
 }
 
 fn scan(places: &[InstanceDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)> {
-    let stat = |id: u32| Stat::parse(&String::from_utf8_lossy(&fs::read(format!("/proc/{id}/stat")).ok()?));
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let before =
-        Vec::from_iter(ids.take(MAX_PROCESSES).filter_map(|id| Some((id, stat(id)?, Instant::now()))));
+        Vec::from_iter(ids.take(MAX_PROCESSES).filter_map(|id| Some((id, Stat::of(id)?, Instant::now()))));
     thread::sleep(CPU_SAMPLE_TIME);
     let mut busy = Vec::from_iter(before.into_iter().filter_map(|(id, earlier, since)| {
-        let later = stat(id).filter(|later| later.started_ticks == earlier.started_ticks)?;
+        let later = Stat::of(id).filter(|later| later.started_ticks == earlier.started_ticks)?;
         let busy_millis = later.cpu_ticks.saturating_sub(earlier.cpu_ticks) * TICK_MILLIS;
         Some((u32::try_from(busy_millis * 1_000 / millis(since.elapsed()).max(1)).ok()?, id, later))
     }));

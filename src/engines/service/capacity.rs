@@ -1,26 +1,24 @@
 //! What this host can give to servers, and the changes of its pools.
 
 use std::net::IpAddr;
-use std::{fs, thread};
+use std::thread;
 
 use engine_protocol::{Priority, Space};
 use log_format::event::{Capacity, PoolChange, PoolRoom, Problem};
 
 use super::Service;
-use super::fitness::figure;
 use crate::background;
 use crate::context::CallContext;
 use crate::network::macs;
-use crate::problem::{IoContext, failed};
+use crate::problem::IoContext;
 
 impl Service {
     pub(super) fn capacity(&self, gateways: &[IpAddr]) -> Result<Capacity, Problem> {
-        let meminfo = fs::read_to_string("/proc/meminfo").doing("read the host's memory")?;
-        let kibibytes = figure(&meminfo, "MemTotal:", 1).ok_or_else(|| failed("Linux names no MemTotal"))?;
+        let memory = plumbing::proc::memory().doing("read the host's memory")?;
         let processors = thread::available_parallelism().doing("count the host's processors")?;
         let room = |Space { pool, total_bytes, free_bytes }| PoolRoom { pool, total_bytes, free_bytes };
         Ok(Capacity {
-            memory_bytes: kibibytes << 10,
+            memory_bytes: memory.total_bytes,
             processors: processors.get().try_into().unwrap_or(u32::MAX),
             pools: self.pools.space().into_iter().map(room).collect(),
             taken_macs: macs::taken(gateways).doing("list the host's MAC addresses")?,

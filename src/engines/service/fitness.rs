@@ -116,9 +116,9 @@ fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {
 }
 
 fn check_memory(need: u64) -> Result<(), Problem> {
-    let meminfo = fs::read_to_string("/proc/meminfo").doing("read the host's free memory")?;
+    let memory = plumbing::proc::memory().doing("read the host's free memory")?;
     let zfs = fs::read_to_string("/proc/spl/kstat/zfs/arcstats").unwrap_or_default();
-    match available_bytes(&meminfo, &zfs) {
+    match memory.available_bytes.map(|available| available + spare_cache_bytes(&zfs)) {
         Some(available) if available < need => Err(missing(format!(
             "the server has {} of memory, and only {} are available; \
              stop another server, or give this one less",
@@ -129,17 +129,14 @@ fn check_memory(need: u64) -> Result<(), Problem> {
     }
 }
 
-/// The number in a column of the row that begins with `name`.
-pub(super) fn figure(table: &str, name: &str, column: usize) -> Option<u64> {
-    let line = table.lines().find(|line| line.split_whitespace().next() == Some(name))?;
-    line.split_whitespace().nth(column)?.parse().ok()
-}
-
-/// The available memory in bytes, including the OpenZFS cache above `c_min`. Linux counts that
-/// cache as used, although it shrinks when memory is needed.
-fn available_bytes(meminfo: &str, arcstats: &str) -> Option<u64> {
-    let [cache, least] = ["size", "c_min"].map(|name| figure(arcstats, name, 2).unwrap_or(0));
-    Some((figure(meminfo, "MemAvailable:", 1)? << 10) + cache.saturating_sub(least))
+/// The OpenZFS cache above `c_min`. Linux counts it as used, although it shrinks when memory is
+/// needed.
+fn spare_cache_bytes(arcstats: &str) -> u64 {
+    let [cache, least] = ["size", "c_min"].map(|name| {
+        let row = arcstats.lines().find(|row| row.split_whitespace().next() == Some(name));
+        row.and_then(|row| row.split_whitespace().nth(2)?.parse::<u64>().ok()).unwrap_or(0)
+    });
+    cache.saturating_sub(least)
 }
 
 #[cfg(test)]
@@ -148,8 +145,7 @@ mod tests {
 
     #[test]
     fn the_cache_of_zfs_counts_as_available() {
-        let meminfo = "MemFree: 1 kB\nMemAvailable:   2 kB\n";
-        assert_eq!(available_bytes(meminfo, ""), Some(2_048));
-        assert_eq!(available_bytes(meminfo, "c_min  4  100\nsize  4  1100\ndata_size  4  7\n"), Some(3_048));
+        assert_eq!(spare_cache_bytes(""), 0);
+        assert_eq!(spare_cache_bytes("c_min  4  100\nsize  4  1100\ndata_size  4  7\n"), 1_000);
     }
 }

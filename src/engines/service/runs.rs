@@ -85,7 +85,7 @@ impl Entry {
 impl Runs {
     /// Takes over the histories of an earlier service. Nothing is recorded yet.
     pub(super) fn open(places: &InstanceDirs) -> Result<Self, Problem> {
-        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")?;
+        let boot = super::leases::boot_id()?;
         let saved = |place: InstanceDir| {
             let (its_boot, history): (String, History) = records::read(&place.folder.join(FILE)).ok()??;
             (its_boot == boot).then(|| (place.vps, Entry { history, ..Entry::default() }))

@@ -252,7 +252,5 @@ pub(super) fn class_name(class: Class) -> &'static str {
 
 /// Reads lower-case hexadecimal digits.
 pub(super) fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).filter(|_| !byte.is_ascii_uppercase());
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
-    pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()).collect()
+    data_encoding::HEXLOWER.decode(text.as_bytes()).ok()
 }

@@ -16,7 +16,7 @@
 #![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
 
 use std::fs::{self, File};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, lchown};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -38,6 +38,7 @@ use log_format::wal::{
     self, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Recovered, Wal, WalIdentity,
 };
 use node::{SealOrder, panic_open, seal};
+use plumbing::whole_file::{self, Draft};
 
 use super::past::{self, Past};
 use super::{RecoverError, Refusal, beside};
@@ -431,17 +432,15 @@ pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
 
 /// Replaces the configuration in one step. The old one stays under another name.
 fn replace(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
-    let new = beside(configuration, ".new");
-    remove(&new)?;
-    provision::write_new(&new, text)?;
+    let not_replaced = || format!("replace {}", configuration.display());
+    let draft = Draft::beside(configuration, whole_file::PRIVATE).with_context(not_replaced)?;
     let before = fs::metadata(configuration)?;
-    fs::set_permissions(&new, before.permissions())?;
+    draft.file().set_permissions(before.permissions())?;
     if rustix::process::geteuid().is_root() {
-        lchown(&new, Some(before.uid()), Some(before.gid()))?;
+        fchown(draft.file(), Some(before.uid()), Some(before.gid()))?;
     }
     link_or_copy(configuration, old)?;
-    fs::rename(&new, configuration).with_context(|| format!("replace {}", configuration.display()))?;
-    sync_parent(configuration)
+    draft.commit(text.as_bytes()).with_context(not_replaced)
 }
 
 /// Links a file, or copies it where links are impossible. A missing file is skipped.

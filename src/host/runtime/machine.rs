@@ -4,8 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "a shell: reads the kernel's tables below /proc")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,7 +12,8 @@ use std::time::Duration;
 use actuators::firewall;
 use api::ports::{DeviceView, ListenerProtocol, MachineView, SipListener};
 use config::{Config, SensorConfig, Surroundings};
-use log_format::event::PortRange;
+use log_format::event::{PortRange, Protocol};
+use plumbing::proc;
 
 use super::workers::Workers;
 use super::workers::job::Job;
@@ -25,20 +25,10 @@ const USUAL_PORTS: PortRange = PortRange { first: 5060, last: 5070 };
 const MAX_DEVICES: usize = 1_024;
 /// Listeners shown at most.
 const MAX_LISTENERS: usize = 256;
-/// Bytes read of a table of sockets: those that listen come first, and each takes 150 bytes.
-const MAX_TABLE_BYTES: u64 = 4 << 20;
 /// Open files of all programs that are compared with the listeners: a second's work.
 const MAX_OPEN_FILES: usize = 1 << 18;
 /// How long the search for programs may take.
 const PATIENCE: Duration = Duration::from_secs(20);
-
-/// The tables of sockets with their protocol, and the state of a socket that listens.
-const TABLES: [(&str, ListenerProtocol, &str); 4] = [
-    ("/proc/net/udp", ListenerProtocol::Udp, "07"),
-    ("/proc/net/udp6", ListenerProtocol::Udp, "07"),
-    ("/proc/net/tcp", ListenerProtocol::Tcp, "0A"),
-    ("/proc/net/tcp6", ListenerProtocol::Tcp, "0A"),
-];
 
 /// What the start-up configuration says about the machine.
 #[derive(Debug, Clone)]
@@ -79,39 +69,21 @@ impl Machine {
         };
         let ports = [self.ports.as_slice(), sip_ports].concat();
         let mut sockets = BTreeMap::new();
-        for (table, protocol, state) in TABLES {
-            let listening = listening(&read_table(table), state, &ports);
-            sockets.extend(listening.into_iter().map(|(inode, port)| (inode, (port, protocol))));
+        let is_sip = |port| ports.iter().any(|range| (range.first..=range.last).contains(&port));
+        for (protocol, shown) in
+            [(Protocol::Udp, ListenerProtocol::Udp), (Protocol::Tcp, ListenerProtocol::Tcp)]
+        {
+            let listening =
+                proc::sockets(protocol).filter(|socket| socket.is_listening && is_sip(socket.local.port()));
+            sockets.extend(
+                listening.take(MAX_LISTENERS).map(|socket| (socket.inode, (socket.local.port(), shown))),
+            );
         }
         MachineView {
             devices: devices.into_iter().take(MAX_DEVICES).map(device).collect(),
             listeners: listeners(&sockets, &programs(sockets.keys().copied().collect())),
         }
     }
-}
-
-/// A table of sockets; empty if the kernel has none, such as without IPv6.
-fn read_table(path: &str) -> String {
-    let mut table = String::new();
-    let read = File::open(path).and_then(|file| file.take(MAX_TABLE_BYTES).read_to_string(&mut table));
-    if let Err(error) = read {
-        tracing::debug!(%error, path, "cannot read a table of sockets");
-    }
-    table
-}
-
-/// The sockets in this state on one of these ports: inode and port. Columns (proc(5)): number, own
-/// address and port, the other end's, state, queues, timer, retransmits, user, timeout, inode.
-fn listening(table: &str, state: &str, ports: &[PortRange]) -> Vec<(u64, u16)> {
-    let socket = |line: &str| {
-        let mut columns = line.split_whitespace().skip(1);
-        let (_, port) = columns.next()?.rsplit_once(':')?;
-        let port = u16::from_str_radix(port, 16).ok()?;
-        let is_listening = columns.nth(1)? == state;
-        let is_sip = ports.iter().any(|range| (range.first..=range.last).contains(&port));
-        Some((columns.nth(5)?.parse().ok()?, port)).filter(|_| is_listening && is_sip)
-    };
-    table.lines().skip(1).filter_map(socket).take(MAX_LISTENERS).collect()
 }
 
 /// One row for each port, protocol and program, though it listens on several addresses.
@@ -191,21 +163,6 @@ mod tests {
     use std::net::{TcpListener, UdpSocket};
 
     use super::*;
-
-    #[test]
-    fn sockets_that_listen_on_sip_ports_are_found_in_the_kernels_tables() {
-        let table = "\
-  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
-   42: 00000000:13C4 00000000:0000 07 00000000:00000000 00:00000000 00000000   107        0 4711 2 0 0
-   43: 0100007F:13C5 0100007F:C350 01 00000000:00000000 00:00000000 00000000   107        0 4712 2 0 0
-   44: 00000000:0035 00000000:0000 07 00000000:00000000 00:00000000 00000000   107        0 4713 2 0 0
-   45: 00000000000000000000000000000000:13CE 00000000000000000000000000000000:0000 07 0:0 0:0 0 0 0 4714 2 0
-   46: broken
-";
-        assert_eq!(listening(table, "07", &[USUAL_PORTS]), [(4_711, 5_060), (4_714, 5_070)]);
-        assert_eq!(listening(table, "0A", &[USUAL_PORTS]), []);
-        assert_eq!(listening("", "07", &[USUAL_PORTS]), []);
-    }
 
     #[test]
     fn a_program_on_several_addresses_is_one_listener() {

@@ -161,7 +161,7 @@ impl Kernel {
         let mut chains = BTreeMap::from_iter(own.map(|chain| (chain.name, Vec::new())));
         self.netlink
             .list(Verb::GetRule, place, |rule| {
-                let comment = rule.comment(attribute::RULE_USERDATA).unwrap_or_default().to_owned();
+                let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default().to_owned();
                 Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
             })?
             .into_iter()

@@ -14,7 +14,7 @@ fn check(write: impl FnOnce(&mut Encoder), expected: &str) {
     write(&mut encoder);
     let words: Vec<String> = encoder
         .bytes()
-        .chunks(ALIGNMENT)
+        .chunks(4)
         .map(|word| word.iter().map(|byte| format!("{byte:02x}")).collect())
         .collect();
     let expected: Vec<&str> =

@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use engine_protocol::Routing;
 use rustix::net::netlink::NETFILTER;
 
-use crate::network::netlink::{NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query};
+use crate::network::netlink::{NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query};
 
 // These constants are from linux/netfilter/nfnetlink_conntrack.h.
 const IPCTNL_MSG_CT_GET: u16 = 0x0101;
@@ -24,7 +24,6 @@ const TO_IPV6: u16 = 2;
 /// The attributes for the address and the port of a tuple's source, and of its destination.
 const SOURCE: (u16, u16) = (1, 2);
 const DESTINATION: (u16, u16) = (2, 3);
-const NLA_F_NESTED: u16 = 0x8000;
 /// The `nfgenmsg` that selects IPv4.
 const IPV4: [u8; 4] = [2, 0, 0, 0];
 

@@ -67,9 +67,9 @@ pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
         paths.push((id, above.join(inside).join(name)));
     }
     if !paths.is_empty()
-        && let Some(place) = files::mount_in(volume)?
+        && let Some(mount) = files::mount_in(volume)?
     {
-        let place = quoted(place);
+        let place = quoted(mount.place.display());
         return Err(invalid(format!("what is mounted on {place} may hide a subvolume; unmount it")));
     }
     Ok(paths.into_iter().map(|(_, path)| path).collect())

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use engine_protocol::PoolFault;
 use log_format::event::{PoolSite, Problem, StoreKind};
+use plumbing::proc::{self, Mount};
 use rustix::fs::{StatVfsMountFlags, major, minor, statvfs};
 
 use super::{LOOP_FILE, Pools};
@@ -47,9 +48,9 @@ impl Pools {
 fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {
     let Ok(found) = statvfs(home) else { return Some(PoolFault::Gone) };
     let has_stopped = || {
-        let (device, mounts) = (fs::metadata(home).ok()?.dev(), fs::read("/proc/self/mountinfo").ok()?);
+        let device = fs::metadata(home).ok()?.dev();
         let device = format!("{}:{}", major(device), minor(device));
-        Some(has_stopped_writing(&String::from_utf8_lossy(&mounts), &device))
+        proc::mounts().ok()?.iter().find(|mount| mount.device == device).map(has_stopped_writing)
     };
     let is_read_only = found.f_flag.contains(StatVfsMountFlags::RDONLY)
         || (kind == StoreKind::Qcow2 && has_stopped() == Some(true));
@@ -58,8 +59,6 @@ fn fault_of_folder(home: &Path, kind: StoreKind) -> Option<PoolFault> {
 
 /// Since Linux 6.15, ext4 stays mounted for writing after an error, and says in an option that it
 /// refuses writes.
-fn has_stopped_writing(mountinfo: &str, device: &str) -> bool {
-    let own = mountinfo.lines().find(|line| line.split(' ').nth(2) == Some(device));
-    let options = own.and_then(|line| line.rsplit(' ').next()).unwrap_or_default();
-    options.split(',').any(|option| matches!(option, "emergency_ro" | "shutdown"))
+fn has_stopped_writing(mount: &Mount) -> bool {
+    mount.options.iter().any(|option| matches!(option.as_str(), "emergency_ro" | "shutdown"))
 }

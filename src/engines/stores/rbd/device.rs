@@ -92,16 +92,8 @@ impl Device<'_> {
 
     /// It does not touch the file system, which may hang.
     pub(super) fn mounted(&self) -> Option<Mounted> {
-        let place = files::mount_in(&self.mount_point()).ok()??;
-        let table = files::read_or_empty(Path::new("/proc/self/mounts")).ok()?;
-        String::from_utf8_lossy(&table).lines().find_map(|line| {
-            match Vec::from_iter(line.split(' ')).as_slice() {
-                [device, own, _, options, ..] if *own == place => {
-                    Some(Mounted { device: (*device).to_owned(), is_read_only: options.starts_with("ro") })
-                }
-                _ => None,
-            }
-        })
+        let mount = files::mount_in(&self.mount_point()).ok()??;
+        Some(Mounted { device: mount.source, is_read_only: mount.is_read_only })
     }
 
     /// Whether the file system is mounted and can never write again, as after a fence.

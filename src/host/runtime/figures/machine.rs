@@ -1,8 +1,7 @@
 //! The processors and the memory of this machine, from three small files of /proc.
 
-use std::fs;
-
 use api_types::compute::HostLoad;
+use plumbing::proc;
 
 /// What the kernel tells at one time.
 #[derive(Default)]
@@ -14,27 +13,17 @@ pub(super) struct Machine {
 
 impl Machine {
     pub(super) fn read() -> Self {
-        let [stat, loadavg, meminfo] = ["/proc/stat", "/proc/loadavg", "/proc/meminfo"]
-            .map(|path| fs::read_to_string(path).unwrap_or_default());
-        Self::parse(&stat, &loadavg, &meminfo)
-    }
-
-    fn parse(stat: &str, loadavg: &str, meminfo: &str) -> Self {
-        let memory = |name: &str| {
-            let value = meminfo.lines().find_map(|line| line.strip_prefix(name)?.strip_suffix("kB"))?;
-            value.trim().parse::<u64>().ok()?.checked_mul(1_024)
-        };
-        let processors = stat.lines().filter(|line| line.starts_with("cpu") && !line.starts_with("cpu "));
-        let averages = loadavg.split_whitespace().take(3).filter_map(|word| word.parse::<f64>().ok());
-        let (total, available) = (memory("MemTotal:"), memory("MemAvailable:"));
+        let ticks = proc::processor_ticks();
+        let memory = proc::memory().ok();
         let load = HostLoad {
-            processors: u32::try_from(processors.count()).ok().filter(|count| 0 < *count),
-            load_average: Vec::from_iter(averages).try_into().ok(),
-            memory_bytes: total,
-            memory_used_bytes: total.zip(available).map(|(total, available)| total.saturating_sub(available)),
+            processors: ticks.and_then(|ticks| ticks.processors.try_into().ok()),
+            load_average: proc::load_average(),
+            memory_bytes: memory.map(|memory| memory.total_bytes),
+            memory_used_bytes: memory
+                .and_then(|memory| Some(memory.total_bytes.saturating_sub(memory.available_bytes?))),
             ..HostLoad::default()
         };
-        Self { ticks: ticks(stat), load }
+        Self { ticks: ticks.map(|ticks| (ticks.busy, ticks.busy + ticks.idle)), load }
     }
 
     /// The load, with the use of the processors since an earlier reading.
@@ -49,39 +38,14 @@ impl Machine {
     }
 }
 
-/// The columns are user, nice, system, idle, iowait, irq, softirq and steal. Those of guests
-/// follow, and are also counted in the first two.
-fn ticks(stat: &str) -> Option<(u64, u64)> {
-    let columns = stat.lines().next()?.strip_prefix("cpu ")?.split_whitespace().take(8);
-    let columns: Vec<u64> = columns.map(|word| word.parse().ok()).collect::<Option<_>>()?;
-    let all = columns.iter().try_fold(0_u64, |sum, column| sum.checked_add(*column))?;
-    Some((all - columns.get(3)? - columns.get(4)?, all))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn waiting_for_a_disk_is_no_work_and_guests_count_once() {
-        let meminfo = "MemTotal:  8 kB\nMemFree:  1 kB\nMemAvailable:  6 kB\n";
-        let read = |columns| {
-            Machine::parse(
-                &format!("cpu  {columns}\ncpu0 1\ncpu1 1\nintr 1\n"),
-                "1.50 1.00 0.25 1/9 7",
-                meminfo,
-            )
-        };
-        let load = read("30 0 15 160 25 0 0 0 20 0").load_since(&read("10 0 10 100 10 0 0 0 0 0"));
-        assert_eq!((load.processors, load.cpu_percent), (Some(2), Some(25.0)));
-        assert_eq!((load.load_average, load.memory_used_bytes), (Some([1.5, 1.0, 0.25]), Some(2_048)));
-    }
-
-    #[test]
-    fn what_cannot_be_read_is_unknown() {
-        assert_eq!(
-            Machine::parse("cpu  1 x", "1.5", "MemTotal: kB").load_since(&Machine::read()),
-            HostLoad::default()
-        );
+    fn the_use_of_the_processors_needs_two_readings() {
+        let reading = |busy, all| Machine { ticks: Some((busy, all)), ..Machine::default() };
+        assert_eq!(reading(45, 230).load_since(&reading(20, 130)).cpu_percent, Some(25.0));
+        assert_eq!(reading(45, 230).load_since(&Machine::default()), HostLoad::default());
     }
 }

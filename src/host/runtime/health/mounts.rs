@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use log_format::ids::HostId;
+use plumbing::proc::{self, Mount};
 use projections::decide::{Compute, Report};
 
 /// The file systems whose data is on another machine.
@@ -25,12 +26,11 @@ const REMOTE: [&str; 15] = [
 ];
 
 /// What the log has yet to learn of this host's mounts.
-#[expect(clippy::disallowed_methods, reason = "this shell reads the table of mounts")]
 pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
     let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
     // Asking the folder itself would hang with its server.
-    let table = (!folders.is_empty()).then(|| std::fs::read_to_string("/proc/self/mounts").ok()).flatten();
+    let table = (!folders.is_empty()).then(|| proc::mounts().ok()).flatten();
     let news = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
         (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted(name.clone(), is_remote))
@@ -39,14 +39,12 @@ pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
 }
 
 /// A later mount hides the earlier ones at and below its place.
-fn is_remote(table: &str, folder: &Path) -> bool {
-    let mut mounts = table.lines().rev().filter_map(|line| {
-        let mut words = line.split(' ').skip(1);
-        Some((words.next()?.replace("\\040", " "), words.next()?))
-    });
-    let holds =
-        |(place, kind): &(String, &str)| folder.starts_with(place) && (place != "/" || REMOTE.contains(kind));
-    mounts.find(holds).is_some_and(|(_, kind)| REMOTE.contains(&kind))
+fn is_remote(table: &[Mount], folder: &Path) -> bool {
+    let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
+    let holds = |mount: &&Mount| {
+        folder.starts_with(&mount.place) && (mount.place != Path::new("/") || is_share(mount))
+    };
+    table.iter().rev().find(holds).is_some_and(is_share)
 }
 
 #[cfg(test)]
@@ -55,8 +53,9 @@ mod tests {
 
     #[test]
     fn a_folder_is_remote_only_while_its_share_is_mounted() {
-        let table = "nas:/a /srv/my\\040share nfs4 rw 0 0\n/dev/sdb /srv/my\\040share/usb ext4 rw 0 0\n/dev/sda / ext4 rw 0 0\n";
+        let table = [("/srv/my share", "nfs4"), ("/srv/my share/usb", "ext4"), ("/", "ext4")]
+            .map(|(place, kind)| Mount { place: place.into(), kind: kind.into(), ..Mount::default() });
         let folders = ["/srv/my share/restic", "/srv/my share/usb/restic", "/srv/my shared", "/srv"];
-        assert_eq!(folders.map(|folder| is_remote(table, Path::new(folder))), [true, false, false, false]);
+        assert_eq!(folders.map(|folder| is_remote(&table, Path::new(folder))), [true, false, false, false]);
     }
 }

@@ -88,7 +88,7 @@ fn body(incident: &Incident, form: WebhookForm) -> serde_json::Result<Vec<u8>> {
 /// Authenticates a body with the shared key: HMAC-SHA256 (RFC 2104).
 pub fn signature(key: &[u8], body: &[u8]) -> String {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), body);
-    let digits: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = data_encoding::HEXLOWER.encode(tag.as_ref());
     format!("sha256={digits}")
 }
 

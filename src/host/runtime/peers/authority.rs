@@ -102,7 +102,7 @@ impl KeyFile {
 
     /// Where a key waits until the log has its authority.
     fn waiting(&self, hash: &[u8; 32]) -> PathBuf {
-        let mark: String = hash.iter().take(MARK_BYTES).map(|byte| format!("{byte:02x}")).collect();
+        let mark = data_encoding::HEXLOWER.encode(hash.split_at(MARK_BYTES).0);
         let mut name = self.0.as_os_str().to_owned();
         name.push(format!(".{mark}.new"));
         PathBuf::from(name)

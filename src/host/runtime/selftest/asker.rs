@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use log_format::event::PortRange;
 use log_format::ids::HostId;
+use log_format::seal::hex;
 use node::wire::{Question, SystemAnswer};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -213,10 +214,6 @@ pub(super) fn numbers_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)>
     let end = rest.iter().position(|byte| !byte.is_ascii_digit() && *byte != b'-')?;
     let (round, number) = std::str::from_utf8(rest.get(..end)?).ok()?.split_once('-')?;
     Some((round.parse().ok()?, number.parse().ok()?))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// One OPTIONS request (RFC 3261, 11.1). Each is a transaction of its own, since its answer may be

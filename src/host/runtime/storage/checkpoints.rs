@@ -269,8 +269,8 @@ fn compare(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
             tracing::error!(
                 projection = %folded,
                 %index,
-                served = hex(&state_hash),
-                folded = hex(&folded.state_hash),
+                served = log_format::seal::hex(&state_hash),
+                folded = log_format::seal::hex(&folded.state_hash),
                 "DIVERGED: what was served is not the fold of the log. The new fold serves now; keep the data directory \
                  and this host's log for analysis"
             );
@@ -278,8 +278,4 @@ fn compare(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
         }
     }
     differed
-}
-
-fn hex(hash: &[u8; 32]) -> String {
-    log_format::seal::hex(hash)
 }

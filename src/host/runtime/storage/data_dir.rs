@@ -3,15 +3,15 @@
 
 #![expect(clippy::disallowed_methods, reason = "this shell keeps the host's own files")]
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use log_format::disk::{Disk, DiskError, NO_LINK, StdDisk, leave_to_owner};
+use log_format::disk::{Disk, DiskError, StdDisk, leave_to_owner};
 use log_format::ids::{HostId, Incarnation};
 use log_format::reserve;
+use plumbing::whole_file::{self, Draft};
 use thiserror::Error;
 
 /// The token of `/metrics`. It stays the same after a restart, since other machines have copies.
@@ -130,16 +130,11 @@ impl DataDirectory {
 
     /// The same for binary data.
     pub fn replace_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), FileError> {
-        let (path, new) = (self.path.join(name), self.path.join(format!("{name}.new")));
+        let path = self.path.join(name);
         let write = || {
-            let mut options = OpenOptions::new();
-            options.create(true).truncate(true).write(true).mode(0o600).custom_flags(NO_LINK);
-            let mut file = options.open(&new)?;
-            leave_to_owner(&file, &new)?;
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(&new, &path)?;
-            File::open(&self.path)?.sync_all()
+            let draft = Draft::beside(&path, whole_file::PRIVATE)?;
+            leave_to_owner(draft.file(), &path)?;
+            draft.commit(bytes)
         };
         let written = match write() {
             // A host must start on a full disk, too, to unblock and to erase.
@@ -225,7 +220,7 @@ mod tests {
         assert_eq!(owner(&path.join("switch")), owner(&path));
         fs::write(path.join("other"), "kept").unwrap();
         std::os::unix::fs::symlink(path.join("other"), path.join("switch.new")).unwrap();
-        DataDirectory::open(&path).replace("switch", "watch").unwrap_err();
+        DataDirectory::open(&path).replace("switch", "watch").unwrap();
         assert_eq!(fs::read_to_string(path.join("other")).unwrap(), "kept", "no link is followed");
         fs::remove_dir_all(&path).unwrap();
     }
