@@ -6,8 +6,8 @@ set -eu
 step=$1 host=$2 link=$3 port=$4 gateway=$5 address=$6 mac=$7
 on_host() { nsenter --net="/proc/$host/ns/net" "$@"; }
 
-# The port's filters of priority 1 end the lease, and must stay.
-on_host tc filter delete dev "$port" egress prio 3 2>/dev/null || true
+# The port's other filters must stay: 1 ends the lease, 2 and 3 are the private link, 4 counts audio.
+on_host tc filter delete dev "$port" egress prio 5 2>/dev/null || true
 [ "$step" = connect ] || exit 0
 
 # The namespace gets copies of the neighbours' answers, and nothing else.
@@ -30,5 +30,5 @@ on_host tc -batch - <<END
 qdisc add dev $link ingress
 qdisc replace dev $port clsact
 filter add dev $link ingress protocol all u32 match u32 0 0 action mirred ingress redirect dev $port
-filter add dev $port egress prio 3 $answers action mirred egress mirror dev $link
+filter add dev $port egress prio 5 $answers action mirred egress mirror dev $link
 END
