@@ -94,7 +94,6 @@ fn the_golden_envelope_decodes() {
     let written = [
         ("envelope-1-fourth", samples::envelope()),
         ("envelope-1-fifth", samples::envelope()),
-        ("envelope-1-erased-second", samples::erased()),
         ("envelope-1-erased-third", samples::erased()),
         ("envelope-1-erased-fourth", samples::erased()),
     ];

@@ -32,7 +32,7 @@ pub(super) fn events() -> Vec<Event> {
         VpsOption::HomeCountry(HomeCountry(habits.home)),
         VpsOption::AlwaysCall(always_call.clone()),
     ];
-    let restricted = VpsSpec { options, ..plain.clone() };
+    let restricted = VpsSpec { options, ..plain };
     let others = [
         VpsKept { subject: subject(), point: id, until: AT }.into(),
         VpsUndeleted { subject: subject(), epoch: Epoch::new(4) }.into(),
