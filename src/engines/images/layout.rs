@@ -26,7 +26,6 @@ use crate::volume::launch::Launch;
 use crate::volume::root::Root;
 
 const MAX_LAYERS: usize = 256;
-/// Some editors put these bytes at the start of a file.
 
 pub(super) struct Layout<'a> {
     /// Opens a file by its path in the layout.

@@ -26,7 +26,6 @@ const SUBJECT: &str = "the archive";
 const MAX_RECORD_BYTES: u64 = 1 << 20;
 /// Maximum bytes of a file of a machine: the size of the largest pool.
 const MAX_DISK_BYTES: u64 = 1 << 46;
-/// What some editors write at the start of a text file.
 const REPACK: &str =
     "pack it as in `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`";
 
