@@ -103,7 +103,8 @@ impl MailServerSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { after, before } = self;
         // Exports of the audit log hold the fields of schema 1 as they were.
-        let is_newer = super::mail_v1::MailServerSet1::of(self).is_none();
+        let needs_schema_2 = |server: &MailServer| !server.ehlo_name.is_empty() || server.oauth.is_some();
+        let is_newer = after.iter().chain(before).any(needs_schema_2);
         let list = |server: &Option<MailServer>, out: &mut Fields| {
             MailServer::list_fields(server.as_ref(), out);
             if is_newer {
