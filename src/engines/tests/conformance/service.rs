@@ -20,7 +20,7 @@ use serde_json::json;
 
 use crate::host::{
     Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, need_root, output_of, point,
-    running, vps, wait_until,
+    running, wait_until,
 };
 use crate::leases::{HOUR, SOON, lease, leave_leases_to_the_watchdog, release};
 use crate::ports::in_guest;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
-use log_format::event::{Problem, ProblemCode};
+use log_format::event::ProblemCode;
 use log_format::ids::{LogIndex, VpsId};
 use projections::plan::leases::Situation;
 use projections::plan::reconciler::{Effect, Reconciler};
