@@ -53,6 +53,8 @@ const PLACES: usize = 1_024;
 
 /// Words of the marks for shared nonces: one page. Kamailio shares 300 nonces in a generation.
 const SHARED_WORDS: usize = 512;
+/// Words of the marks for all sent nonces. 50,000 nonces in a generation set a sixth of the bits.
+const SENT_WORDS: usize = 4_096;
 
 type Bucket = [u32; SLOTS];
 
@@ -212,6 +214,7 @@ impl NonceEcho {
         self.turn(now);
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
+        self.current.sent.set(nonce);
         let given = Given { nonce, by: Subject::of(by), to: Subject::of(to) };
         if self.latest.is_shared(given, is_ours) {
             self.note_shared(nonce, now);
@@ -227,7 +230,7 @@ impl NonceEcho {
 
     fn note_shared(&mut self, nonce: u64, now: Timestamp) {
         self.shared = Some(now);
-        self.current.mark_shared(nonce);
+        self.current.shared.set(nonce);
         self.note(self.shared_hash(nonce));
     }
 
@@ -247,12 +250,18 @@ impl NonceEcho {
             return Echo::Nothing;
         }
         let is_any_shared = self.shared.is_some_and(|shared| now.since(shared) < GENERATION * 2);
-        let may_be_shared = || self.current.may_be_shared(nonce) || self.previous.may_be_shared(nonce);
+        let may_be_shared = || self.current.shared.may_have(nonce) || self.previous.shared.may_have(nonce);
         if is_any_shared && may_be_shared() && self.has(self.shared_hash(nonce)) {
             Echo::Shared
         } else {
             Echo::Own
         }
+    }
+
+    /// Whether this nonce may have been sent lately, to any source. If not, it has expired or is
+    /// invented.
+    pub(crate) fn may_be_valid(&self, repeated: Repeated) -> bool {
+        self.current.sent.may_have(repeated.nonce) || self.previous.sent.may_have(repeated.nonce)
     }
 
     /// Notes the victim's tag in a response to an INVITE. A source that knows it has received the
@@ -422,23 +431,33 @@ enum Inserted {
 struct Filter {
     /// In pages of 4 KiB.
     buckets: Paged<Bucket, 256>,
-    /// A bit for each shared nonce, by its hash. It spares most nonces a second lookup.
-    shared: Paged<u64, SHARED_WORDS>,
+    /// They spare most nonces a second lookup.
+    shared: Marks<SHARED_WORDS>,
+    sent: Marks<SENT_WORDS>,
 }
 
-impl Filter {
-    fn new(size: FilterSize) -> Self {
-        Self { buckets: Paged::new(size.buckets), shared: Paged::new(SHARED_WORDS) }
+/// A bit for each nonce, by its hash.
+struct Marks<const WORDS: usize>(Paged<u64, 512>);
+
+impl<const WORDS: usize> Marks<WORDS> {
+    fn new() -> Self {
+        Self(Paged::new(WORDS))
     }
 
-    fn mark_shared(&mut self, nonce: u64) {
-        if let Some(word) = self.shared.get_mut((nonce / 64) as usize % SHARED_WORDS) {
+    fn set(&mut self, nonce: u64) {
+        if let Some(word) = self.0.get_mut((nonce / 64) as usize % WORDS) {
             *word |= 1 << (nonce % 64);
         }
     }
 
-    fn may_be_shared(&self, nonce: u64) -> bool {
-        self.shared.get((nonce / 64) as usize % SHARED_WORDS) >> (nonce % 64) & 1 == 1
+    fn may_have(&self, nonce: u64) -> bool {
+        self.0.get((nonce / 64) as usize % WORDS) >> (nonce % 64) & 1 == 1
+    }
+}
+
+impl Filter {
+    fn new(size: FilterSize) -> Self {
+        Self { buckets: Paged::new(size.buckets), shared: Marks::new(), sent: Marks::new() }
     }
 
     fn prefetch(&self, hash: u64) {

@@ -32,6 +32,8 @@ pub(crate) struct Attempt {
     pub(crate) is_tunnelled: bool,
     /// By its nonce count, the nonce was used before (RFC 7616, 3.4).
     pub(crate) is_reused: bool,
+    /// The victim may have sent the nonce lately, to this source or to another.
+    pub(crate) may_have_valid_nonce: bool,
     /// The victim challenged such a request of this sender before, so it checks the credentials.
     pub(crate) is_challenged: bool,
     /// It counts as rejected unless the victim shows that it has got past the check.
@@ -93,6 +95,7 @@ impl Attempt {
             account,
             name: Name { user: 0, login: 0, ..self.name },
             is_reused: false,
+            may_have_valid_nonce: true,
             cover: Cover::SameBranch,
             ..self
         }
@@ -252,6 +255,7 @@ mod tests {
             is_proven: false,
             is_tunnelled: false,
             is_reused: false,
+            may_have_valid_nonce: true,
             is_challenged: true,
             is_watched: false,
             cover: Cover::None,

@@ -126,6 +126,9 @@ impl BadRegistrations {
         let added = striker.add(strike, (room as usize, facts.is_known));
         let (strike, is_new) = (added.unwrap_or(strike), added.is_some());
         striker.note_host(source);
+        if is_new && facts.may_have_valid_nonce {
+            striker.note_valid_nonce();
+        }
         let weighing = Weighing { striker, strike, limits, facts };
         let (triggered, pace) = (weighing.weigh(&is_on), striker.pace(strike.account));
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));

@@ -12,6 +12,7 @@ const STRANGER: SourceFacts = SourceFacts {
     is_registration: true,
     is_system_new: false,
     checks_old_nonces: false,
+    may_have_valid_nonce: true,
     neighbours: Neighbours { port: Port::Idle, accounts: 0, is_unsure: false },
     is_account_attacked: false,
     may_be_ours: false,

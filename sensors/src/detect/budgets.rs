@@ -86,6 +86,8 @@ pub(crate) struct SourceFacts {
     pub(crate) is_system_new: bool,
     /// The victim would have said so if only the nonce had been wrong.
     pub(crate) checks_old_nonces: bool,
+    /// The victim may have accepted the nonce, and so checked the password.
+    pub(crate) may_have_valid_nonce: bool,
 }
 
 /// A rule that was triggered.

@@ -24,10 +24,10 @@ const CROWD: usize = 5;
 pub(super) const TOGETHER: u32 = 3;
 /// The longest time from a challenge to a phone's answer, also over a satellite.
 const ROUND_TRIP: Duration = Duration::from_secs(1);
-/// Factor on the limit for the steps within that time. No drop could stop a guesser who sends as
-/// many at once.
-const AT_ONCE: u32 = 6;
-/// The same where the accounts are in use, or the sensor cannot know that yet.
+/// Factor on the limit for the steps within that time.
+const AT_ONCE: u32 = TOGETHER * LENIENCE;
+/// The same where the accounts are in use, or the sensor cannot know that yet. It is only for
+/// expired nonces: a system refuses those whatever the password is, so they tell a guesser nothing.
 const OFFICE_AT_ONCE: u32 = 50;
 
 impl Weighing<'_> {
@@ -74,6 +74,7 @@ impl Weighing<'_> {
             && !is_wrong_password
             && strike.at.since(since) < ROUND_TRIP
             && count <= self.limits.minute * factor
+            && self.striker.valid_nonces() <= self.limits.minute * AT_ONCE
     }
 
     /// Whether the hour and the day allow a wait. Otherwise a guesser would wait for ever, with a

@@ -86,13 +86,22 @@ impl Failures {
         (now.saturating_sub(self.second.at) < HOUR).then_some(self.second_account)
     }
 
-    /// What passes to the phone that replaces this one. An account has one second line and one
-    /// closed port to spare, and registering from new ports must not renew them.
+    /// What passes to the phone that replaces this one. An account has one second line, one closed
+    /// port and one ration of returns to spare, and registering from new ports must not renew them.
     fn inheritance(self, now: u32) -> Option<Box<Self>> {
         let replaced_closed_at = self.closed_at.max(self.replaced_closed_at);
-        let is_recent = self.line(now).is_some() || now.saturating_sub(replaced_closed_at) < HOUR;
-        let Self { second, second_account, .. } = self;
-        let heir = Self { second, second_account, is_inherited: true, replaced_closed_at, ..Self::default() };
+        let is_recent = self.line(now).is_some()
+            || now.saturating_sub(replaced_closed_at) < HOUR
+            || 0 < self.returns.used(now);
+        let Self { second, second_account, returns, .. } = self;
+        let heir = Self {
+            second,
+            second_account,
+            is_inherited: true,
+            replaced_closed_at,
+            returns,
+            ..Self::default()
+        };
         is_recent.then(|| Box::new(heir))
     }
 }
@@ -171,6 +180,10 @@ impl Office {
         let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
         if kind == Kind::Told && self.phones.iter().any(is_twin) {
             return false;
+        }
+        let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
+        for failures in of_login.flat_map(|known| &mut known.failures) {
+            failures.returns.succeed(socket);
         }
         self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Told && is_twin(known)));
         let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
@@ -251,14 +264,14 @@ impl Office {
 
     /// Notes that the credentials of a phone were refused at another port. Returns whether that is
     /// within the ration of its [`Returns`].
-    pub(super) fn spares_return(&mut self, name: Name, now: Timestamp) -> bool {
+    pub(super) fn spares_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
         let failures =
             self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
-        let spared: u32 = failures.map(|failures| failures.returns.after_end).sum();
+        let spared: u32 = failures.map(|failures| failures.returns.used(seconds(now))).sum();
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
         let Some(phone) = of_login.max_by_key(|known| known.ended_at) else { return false };
         let ended_at = Some(phone.ended_at).filter(|at| *at != 0 && spared < AFTER_ENDS);
-        phone.failures.get_or_insert_default().returns.spares(ended_at, now)
+        phone.failures.get_or_insert_default().returns.spares(socket, ended_at, now)
     }
 
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.

@@ -295,7 +295,8 @@ impl Protected {
     /// As [`Office::spares_return`].
     pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let known = self.table.get_mut(&self.pair(path.source, path.victim));
-        known.is_some_and(|known| known.office.spares_return(attempt.name, now))
+        let refused = socket(path.source, attempt.source_port);
+        known.is_some_and(|known| known.office.spares_return(refused, attempt.name, now))
     }
 
     /// Whether a phone or a trunk has been seen to work at a system.

@@ -30,6 +30,7 @@ fn attempt(port: u16, (user, owner): (u32, u32)) -> Attempt {
         is_proven: false,
         is_tunnelled: false,
         is_reused: false,
+        may_have_valid_nonce: true,
         is_challenged: true,
         is_watched: true,
         cover: Cover::None,

@@ -54,6 +54,8 @@ pub(super) struct Striker {
     /// When the strikes began that have followed each other within a minute, and their number.
     run_since: Timestamp,
     run: u32,
+    /// Those of them whose nonce may have been valid.
+    valid_nonces: u32,
 }
 
 /// A rejected password. Its numbers are hashes, as in [`super::Attempt`].
@@ -204,6 +206,7 @@ impl Striker {
         if self.strikes.is_empty() {
             self.run_since = strike.at;
             self.run = 0;
+            self.valid_nonces = 0;
         }
         self.run = self.run.saturating_add(1);
         while room <= self.strikes.len() {
@@ -252,6 +255,15 @@ impl Striker {
     /// When the strikes began that have followed each other within a minute, and their number.
     pub(super) const fn run(&self) -> (Timestamp, u32) {
         (self.run_since, self.run)
+    }
+
+    pub(super) const fn note_valid_nonce(&mut self) {
+        self.valid_nonces = self.valid_nonces.saturating_add(1);
+    }
+
+    /// The strikes of the present run whose nonce may have been valid.
+    pub(super) const fn valid_nonces(&self) -> u32 {
+        self.valid_nonces
     }
 
     /// The place of the line that a strike counts for, new if need be. One that has been silent for an

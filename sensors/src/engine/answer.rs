@@ -446,6 +446,7 @@ impl Engine {
             is_proven,
             is_tunnelled: seen.is_tunnelled,
             is_reused: false,
+            may_have_valid_nonce: true,
             is_challenged: false,
             is_watched: false,
             cover: Cover::None,

@@ -139,7 +139,9 @@ impl Engine {
         let Sighting { message, path, source_port, is_proven, seen } = *sighting;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
-        let mut state = self.state_of(first.and_then(|(_, nonce)| nonce), seen.now);
+        let first_nonce = first.and_then(|(_, nonce)| nonce);
+        let mut state = self.state_of(first_nonce, seen.now);
+        let mut may_have_valid_nonce = first_nonce.is_none_or(|nonce| self.proofs.may_be_valid(nonce));
         let mut fingerprint = with_credentials(self.key.hash(Purpose::Attempt), &credentials);
         let username = credentials.username.unwrap_or_default();
         let first_realm = self.realm(credentials.realm.unwrap_or_default());
@@ -165,6 +167,7 @@ impl Engine {
                 (credentials, state) = (other, shown);
             }
             name.login = 0;
+            may_have_valid_nonce = true;
             is_reused |= other.nc.is_some_and(|count| 1 < count);
             (fingerprint, realms) = (with_credentials(fingerprint, &other), realms.and(realm));
         }
@@ -186,6 +189,7 @@ impl Engine {
             is_proven,
             is_tunnelled: seen.is_tunnelled,
             is_reused,
+            may_have_valid_nonce,
             is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
                 && self.challenged.has(self.challenge_of(message, path, kind)),
             is_watched: false,

@@ -234,6 +234,7 @@ impl Engine {
             is_registration: attempt.kind == AttackKind::Register,
             is_system_new: !self.protected.has_system(path.victim),
             checks_old_nonces: rejected.is_by_asterisk(),
+            may_have_valid_nonce: attempt.may_have_valid_nonce,
             may_be_ours: self.setting.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
                 && EXTENSION < rejected.owner().user.len()

@@ -182,6 +182,21 @@ fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip()
     assert_eq!(at_asterisk, 30, "Asterisk would have told an honest phone that its nonce is stale");
 }
 
+#[test]
+fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budget() {
+    let guesses = |is_borrowed: bool| {
+        let mut wire = Wire::new(Policy::default());
+        let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
+        let borrowed = Ask { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
+        let nonce = if is_borrowed { &borrowed } else { "expired" };
+        turns_until_drop(&mut wire, |wire, turn| {
+            ask("REGISTER", 3_000 + turn, 100 + turn).signed(wire, ("pbx", nonce, 1)).gets(wire, 401);
+        })
+    };
+    assert_eq!(guesses(true), 61);
+    assert!(200 < guesses(false), "no password is checked");
+}
+
 /// A phone's connection, with the next sequence number of each side.
 struct Connection {
     register: Ask,
@@ -282,7 +297,34 @@ fn a_guesser_among_browser_phones_has_twice_the_budget_unless_a_colleague_has_ju
     assert_eq!(guesses(30, (403, 100), None), 80);
     assert_eq!(guesses(30, (403, 100), Some(60)), 80, "they have left too long ago");
     let at_one_who_has_left = guesses(1, (403, 1_500), Some(0));
-    assert!((300..=600).contains(&at_one_who_has_left), "{at_one_who_has_left}");
+    assert!((120..=300).contains(&at_one_who_has_left), "{at_one_who_has_left}");
+}
+
+#[test]
+fn a_success_at_the_refused_port_renews_the_ration_and_other_connections_do_not() {
+    let (mut wire, mut agents) = call_centre();
+    let mut agent = agents.swap_remove(0);
+    for reload in 0..5 {
+        agent.send(&mut wire, RESET | ACK, b"");
+        agent = Connection::open(&mut wire, 4_000 + reload, 100);
+        for _ in 0..110 {
+            agent.attempt(&mut wire, 403);
+            wire.idle(Duration::from_secs(1));
+        }
+        agent.attempt(&mut wire, 200);
+    }
+    assert_spared(&mut wire, "an agent who reloads often");
+
+    let (mut wire, mut agents) = call_centre();
+    let mut agent = agents.swap_remove(0);
+    let guesses = turns_until_drop(&mut wire, |wire, turn| {
+        agent.send(wire, RESET | ACK, b"");
+        Connection::open(wire, 10_000 + turn, 100).attempt(wire, 403);
+        agent = Connection::open(wire, 20_000 + turn, 100);
+        agent.attempt(wire, 200);
+        wire.idle(Duration::from_secs(1));
+    });
+    assert!(guesses <= 300, "{guesses} guesses beside a phone that connects again and again");
 }
 
 #[test]
