@@ -211,6 +211,27 @@ async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
 }
 
 #[tokio::test]
+async fn a_dry_run_refuses_what_the_import_of_a_machine_would_and_makes_no_server() {
+    let (host, root) = (host().await, archive("etc/hosts", &json!({})));
+    let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let viewer = host.user("cy@a.net", "viewer", &[]).await;
+    let before = host.world.applied();
+    for (client, query) in [
+        (&tenant, "name=new&memory_bytes=1099511627776"),
+        (&tenant, "name=new&partition=system"),
+        (&tenant, "name=no%20name"),
+        (&tenant, "name=bank1"),
+        (&viewer, "name=new"),
+    ] {
+        let tried = import(client, &format!("{query}&dry_run=true"), &[]).await;
+        assert!(tried.status.is_client_error(), "{query}");
+        assert_eq!(tried.json()["detail"], import(client, query, &root).await.json()["detail"]);
+    }
+    assert_eq!(import(&tenant, "name=new&dry_run=true", &[]).await.status, StatusCode::OK);
+    assert_eq!(host.world.applied(), before);
+}
+
+#[tokio::test]
 async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
     let host = host().await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;

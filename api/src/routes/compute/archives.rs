@@ -11,6 +11,7 @@ use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Arrival, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
+use http::StatusCode;
 use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
 use log_format::ids::JobId;
 use projections::decide::{
@@ -31,6 +32,7 @@ use super::{find_host, find_point, start_task};
 use crate::app::App;
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
+use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
@@ -115,6 +117,8 @@ struct ImportQuery {
     memory_bytes: Option<u64>,
     mac: Option<String>,
     check: Option<String>,
+    #[serde(default)]
+    dry_run: bool,
 }
 
 /// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
@@ -132,6 +136,9 @@ pub(super) fn card_for(
 
 /// A client that leaves ends its handler, and the task that it has started must still be cancelled.
 async fn import(mut call: Call) -> Result<Response, ApiError> {
+    if call.query::<ImportQuery>()?.dry_run {
+        return try_import(call).await;
+    }
     let work = async move {
         let mut parts = call.request.body.take_parts();
         let started = import_from(&mut call, &mut parts).await;
@@ -142,6 +149,20 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         super::accepted(&started, &started)
     };
     tokio::spawn(work).await.map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
+}
+
+/// Asks the leader whether it would take a machine's root with these settings.
+async fn try_import(mut call: Call) -> Result<Response, ApiError> {
+    discard_rest(call.request.body.take_parts());
+    let query: ImportQuery = call.query()?;
+    let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
+    let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
+    let new = newcomer(&query, None, card_for(true, wanted, query.isolated)?)?;
+    let import = NewImport { new, host, pool: query.pool, original: None, with_trunks: query.with_trunks };
+    let command = ComputeCommand::Remote(RemoteCommand::TryImport(Box::new(import)));
+    call.hide_body()?;
+    let index = call.submit(CommandBody::compute(command)).await?;
+    respond::written(StatusCode::OK, index)
 }
 
 async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskStarted, ApiError> {

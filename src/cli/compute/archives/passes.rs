@@ -147,19 +147,25 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
         survey.add_changes(&changes, bytes, old.measure_rate());
         pass = changes.pass;
     }
-    survey.refusals.extend(place::refusals(arguments, address, bytes)?);
-    survey.present()?;
-    if arguments.dry_run {
-        return Ok(None);
-    }
     let former = Former {
         address: former_address.map(|address| address.to_string()),
         mac: facts.mac.filter(|_| former_address.is_some()).map(|mac| mac.to_string()),
         memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
         check: facts.sip.filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT)).map(Sip::check),
     };
+    let url = arguments.url(&former);
+    let mut refusals = place::refusals(arguments, address, bytes)?;
+    // The leader names only its first cause, which would be one of those.
+    if refusals.is_empty() {
+        refusals.extend(place::refusal_of_leader(&arguments.host, &url)?);
+    }
+    survey.refusals.extend(refusals);
+    survey.present()?;
+    if arguments.dry_run {
+        return Ok(None);
+    }
     let files = counted(pass.files, "file", "files");
-    let started = source.send(&arguments.host, ("POST", &arguments.url(&former)), Vec::new(), pass)?;
+    let started = source.send(&arguments.host, ("POST", &url), Vec::new(), pass)?;
     println!("brought {files} from {}: {}", old.name(), bytes_in_words(bytes));
     Ok(Some(FirstPass { started, serves_sip: facts.sip.is_some() }))
 }

@@ -1,11 +1,11 @@
-//! Asks the cluster whether it has a place for a machine, before any file is copied. What the
-//! caller may not read is left to the host, which refuses it when the copy begins.
+//! Asks the cluster whether it has a place for a machine, before any file is copied.
 
 use std::net::IpAddr;
 
 use api_types::compute::{HostStorage, Vps, VpsNetwork};
 use engine_protocol::bytes_in_words;
 use ipnet::IpNet;
+use tokio::sync::mpsc;
 
 use super::super::{get_items, resource_path};
 use super::Import;
@@ -65,6 +65,21 @@ pub(super) fn refusals(
     }
     causes.extend(disk_refusal(arguments.disk, bytes));
     Ok(causes)
+}
+
+/// Why the leader would refuse the import at this URL: for rights, a quota, memory or the name.
+pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>, Failure> {
+    let (_, no_body) = mpsc::channel(1);
+    let answer = block_on(host.client()?.upload(("POST", &format!("{url}&dry_run=true")), no_body))?;
+    // During an upgrade the leader may not know the question. It still judges the import itself.
+    if answer.body.get("code").is_some_and(|code| code == "older_host") {
+        return Ok(None);
+    }
+    match checked(answer) {
+        Ok(_) => Ok(None),
+        Err(Failure::Refused(cause) | Failure::Usage(cause)) => Ok(Some(cause)),
+        Err(failure) => Err(failure),
+    }
 }
 
 /// `None`: the caller may not know.
