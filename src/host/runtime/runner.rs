@@ -3,18 +3,22 @@
 //! To add a task, implement [`BackgroundTask`] in a file of its own, mostly below `tasks/`, and
 //! start it in `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, LazyLock, PoisonError};
 use std::time::Duration;
 
 use api::ports::{RunsOn, TaskActivity, TaskView};
 use log_format::ids::LogIndex;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::handle::HostHandle;
 
 /// How often a task for the leader checks whether this host leads.
 const LEADER_LOOK: Duration = Duration::from_secs(1);
+/// Waits of a second or more end at multiples of this, so that an idle host wakes once for many
+/// tasks. To wake costs more than most of them do.
+const GRID: Duration = Duration::from_millis(100);
+static GRID_START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// When a task runs again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,19 +39,33 @@ impl Next {
         }
     }
 
-    /// Waits for it; so much time has passed already.
-    async fn wait(self, passed: Duration, applied: &mut watch::Receiver<LogIndex>) {
+    /// Waits for it. The log ends the wait only after the pause.
+    async fn wait(self, pause: Duration, applied: &mut watch::Receiver<LogIndex>) {
+        let now = Instant::now();
         let advanced = async {
             // The sender lives as long as the host.
             if matches!(self, Self::After(_)) || applied.changed().await.is_err() {
                 std::future::pending::<()>().await;
             }
+            if now.elapsed() < pause {
+                sleep_until(now + pause).await;
+            }
         };
         match self.after() {
-            Some(after) => drop(timeout(after.saturating_sub(passed), advanced).await),
+            Some(after) => drop(timeout_at(end_of_wait(*GRID_START, now, after), advanced).await),
             None => advanced.await,
         }
     }
+}
+
+fn end_of_wait(grid_start: Instant, now: Instant, after: Duration) -> Instant {
+    // Some tasks name a time that no clock reaches.
+    let end = now + after.min(Duration::from_hours(24 * 365));
+    if after < Duration::from_secs(1) {
+        return end;
+    }
+    let beyond_grid = end.duration_since(grid_start).as_nanos() % GRID.as_nanos();
+    end + (GRID - Duration::from_nanos_u128(beyond_grid))
 }
 
 /// How a run of a task ended.
@@ -110,9 +128,7 @@ pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
             });
             next
         };
-        let pause = next.after().map_or(T::PAUSE, |after| after.min(T::PAUSE));
-        sleep(pause).await;
-        next.wait(pause, &mut applied).await;
+        next.wait(T::PAUSE, &mut applied).await;
     }
 }
 
@@ -136,6 +152,19 @@ mod tests {
         assert!(is_over(Next::OnLogOrAfter(hour)));
         log.send_replace(LogIndex::new(3));
         assert!(is_over(Next::OnLog));
-        Next::After(hour).wait(hour, &mut applied).await;
+        log.send_replace(LogIndex::new(4));
+        assert!(Next::OnLog.wait(hour, &mut applied).now_or_never().is_none(), "it pauses first");
+        Next::OnLogOrAfter(Duration::ZERO).wait(hour, &mut applied).await;
+    }
+
+    #[test]
+    fn long_waits_end_together_and_never_early() {
+        let start = Instant::now();
+        let end = |now, after| {
+            let now = start + Duration::from_millis(now);
+            end_of_wait(start, now, Duration::from_millis(after)).duration_since(start).as_millis()
+        };
+        assert_eq!([end(10, 1_000), end(90, 1_000), end(10, 3_900)], [1_100, 1_100, 4_000]);
+        assert_eq!(end(10, 250), 260);
     }
 }
