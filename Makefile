@@ -17,12 +17,12 @@ SEED = 1
 
 ##@ Try it
 
-# With a test among its targets, the build has the features of `make test`, which then compiles nothing twice.
+# It builds nothing for the tests, so a later `make test` compiles our packages once more.
 ##* three hosts on this machine, under attack (as root: with calls and a host's death; DEMO='--template asterisk')
 demo: console
 	scripts/setup.sh demo
 	$(if $(findstring --template,$(DEMO)),scripts/packages.sh mmdebstrap debian-archive-keyring)
-	$(FIRST_BUILD) $(WHOLE) scripts/cargo.sh build --locked --workspace --bin palisade --test rules
+	$(FIRST_BUILD) $(WHOLE) cargo build --locked -p palisade
 	target/debug/palisade demo --cache target/tools/templates $(DEMO)
 
 ##@ Work on the code

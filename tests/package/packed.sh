@@ -15,7 +15,7 @@ ln -s "$PWD/target/tools" "$PWD/target/share" "$source/target"
 today=$PWD
 cd "$source"
 if [ -z "$binary" ]; then
-    # With today's profiles and the targets of `make demo`, it finds its dependencies compiled. The version keeps our own packages apart.
+    # With today's profiles and the features of `make test`, it finds its dependencies compiled. The version keeps our own packages apart.
     awk '/^\[/ { is_profile = /^\[profile/ } is_profile == (NR != FNR)' Cargo.toml "$today/Cargo.toml" >target/Cargo.toml
     mv target/Cargo.toml Cargo.toml
     CARGO_BUILD_BUILD_DIR=$today/target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false \
