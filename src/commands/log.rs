@@ -367,7 +367,7 @@ struct DumpedEntry {
     command: Option<DumpedCommand>,
 }
 
-/// What `/log` has of an entry, as far as the log alone says it, and its number among its host's observations.
+/// What `/log` has of an entry, as far as the log alone says it, and its origin's sequence number.
 #[derive(Serialize)]
 struct DumpedCommand {
     origin_sequence: u64,
