@@ -230,6 +230,11 @@ fn a_data_directory_of_format_19_opens_completely() {
     );
 }
 
+#[test]
+fn a_data_directory_of_format_20_opens_completely() {
+    opens_completely("format-20.tar.gz", &["ChoicesFound", "UrlSealed", "HomeCountrySet", "EncryptionSet"]);
+}
+
 /// Opens an archive and gives its host a new command. Each archive has the events of the one
 /// before, and `more`.
 fn opens_completely(archive: &str, more: &[&str]) {
