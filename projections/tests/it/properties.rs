@@ -229,7 +229,10 @@ fn check_plans(world: &World) {
             let is_narrow = precedence::ruling(&held).step == precedence::Step::PortBlock;
             let ports = whole.port_blocks.get(&address);
             let is_planned = ports.is_some_and(|ports| port.is_some_and(|port| ports.contains_key(&port)));
-            assert!(!is_narrow || is_planned, "{address} port {port:?}");
+            let at_systems = whole.at_systems.get(&address);
+            let is_planned_at_system =
+                at_systems.is_some_and(|blocks| blocks.keys().any(|block| block.port == port));
+            assert!(!is_narrow || is_planned || is_planned_at_system, "{address} port {port:?}");
         }
         let is_safe = matches!(verdict, Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
         assert!(!is_safe || !whole.port_blocks.contains_key(&address), "{address}");
