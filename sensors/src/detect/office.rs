@@ -5,7 +5,7 @@ use log_format::time::Timestamp;
 
 use super::Name;
 use super::meter::{Meter, Rate, seconds};
-use super::returns::{AFTER_ENDS, Returns};
+use super::returns::{RATION, Returns};
 use super::strikes::{STEADY_GAP, STEADY_TRIES};
 
 /// Seconds for which a success counts.
@@ -268,9 +268,12 @@ impl Office {
         let failures =
             self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
         let spared: u32 = failures.map(|failures| failures.returns.used(seconds(now))).sum();
+        if RATION <= spared {
+            return false;
+        }
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
         let Some(phone) = of_login.max_by_key(|known| known.ended_at) else { return false };
-        let ended_at = Some(phone.ended_at).filter(|at| *at != 0 && spared < AFTER_ENDS);
+        let ended_at = Some(phone.ended_at).filter(|at| *at != 0);
         phone.failures.get_or_insert_default().returns.spares(socket, ended_at, now)
     }
 
@@ -350,4 +353,26 @@ fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
         }
     }
     count.max(has_any.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_phone_that_connects_again_and_again_does_not_renew_the_ration_of_its_account() {
+        let name = Name { user: 1, owner: 1, login: 1 };
+        let mut office = Office::default();
+        let mut is_spared = |turn: u16, second: u64| {
+            let now = Timestamp::ZERO.after(Duration::from_secs(second));
+            office.meet((0, turn), name, Kind::Connection, seconds(now));
+            office.hang_up((0, turn), seconds(now));
+            office.spares_return((0, 10_000 + turn), name, now)
+        };
+        let spared = (1..1_000).filter(|turn| is_spared(*turn, 2 * u64::from(*turn))).count();
+        assert_eq!(spared, RATION as usize);
+        assert!(is_spared(1_000, u64::from(LASTS) + 2_000), "the next day");
+    }
 }

@@ -18,19 +18,20 @@ const COMES_BACK: u32 = 60;
 const EAGER_GAP: Duration = Duration::from_millis(900);
 /// Seconds for which its old contact may stand: the usual expiry of browser phones.
 const CONTACT_STANDS: u32 = 600;
-/// Refusals of an account that are spared in a day, after the ends of all its connections together:
-/// twice the default budget of a port, and one every five seconds while the old contact stands.
-pub(super) const AFTER_ENDS: u32 = 120;
+/// Refusals of an account that are spared in a day, at all its connections together: twice the
+/// default budget of a port, and one every five seconds while the old contact stands.
+pub(super) const RATION: u32 = 120;
 
 /// The refusals of a phone's account at other ports.
 #[derive(Default)]
 pub(super) struct Returns {
     last: Timestamp,
-    /// Those that were spared because the phone's connection had ended.
-    after_end: u32,
-    /// The socket of the last of those, and how many in a row came from there.
+    spared: u32,
+    /// The socket of the last spared one, and how many in a row came from there.
     socket: Socket,
     from_socket: u32,
+    /// One came soon after the end of the phone's connection.
+    has_come_back: bool,
     /// The last one counted, so the next does not.
     has_counted: bool,
 }
@@ -38,35 +39,39 @@ pub(super) struct Returns {
 impl Returns {
     /// How much of the account's ration these have used.
     pub(super) fn used(&self, now: u32) -> u32 {
-        if now.saturating_sub(seconds(self.last)) < LASTS { self.after_end } else { 0 }
+        if now.saturating_sub(seconds(self.last)) < LASTS { self.spared } else { 0 }
     }
 
-    /// Notes a success of the account. If it comes from the socket that was refused, the password
-    /// was right all along, and those refusals use none of the ration.
+    /// Notes a success of the account at a new socket. If that is the one that was refused, the
+    /// password was right all along, and those refusals use none of the ration.
     pub(super) fn succeed(&mut self, socket: Socket) {
+        self.has_come_back = false;
         if socket == self.socket {
-            self.after_end -= std::mem::take(&mut self.from_socket);
+            self.spared -= std::mem::take(&mut self.from_socket);
         }
     }
 
     /// Notes a refusal, and returns whether it is spared. `ended_at` is when the phone's connection
     /// ended, in seconds. Without that end, every second refusal is spared.
     pub(super) fn spares(&mut self, socket: Socket, ended_at: Option<u32>, now: Timestamp) -> bool {
-        self.after_end = self.used(seconds(now));
-        self.from_socket = self.from_socket.min(self.after_end);
+        self.spared = self.used(seconds(now));
+        self.from_socket = self.from_socket.min(self.spared);
         let gap = now.since(std::mem::replace(&mut self.last, now));
-        let longest = if self.after_end == 0 { COMES_BACK } else { CONTACT_STANDS };
+        let longest = if self.has_come_back { CONTACT_STANDS } else { COMES_BACK };
         let has_left = ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
         if has_left && EAGER_GAP <= gap {
-            self.after_end += 1;
-            self.from_socket = if socket == self.socket { self.from_socket + 1 } else { 1 };
-            self.socket = socket;
-            return true;
-        }
-        if gap < RETRY_GAP {
+            self.has_come_back = true;
+        } else if gap < RETRY_GAP {
             return false;
+        } else {
+            self.has_counted = !self.has_counted;
+            if self.has_counted {
+                return false;
+            }
         }
-        self.has_counted = !self.has_counted;
-        !self.has_counted
+        self.spared += 1;
+        self.from_socket = if socket == self.socket { self.from_socket + 1 } else { 1 };
+        self.socket = socket;
+        true
     }
 }
