@@ -1,7 +1,7 @@
-//! Finds the commit for `palisade --version`, and warns of a missing console. Cargo prints the
-//! warning of this package after those of all others.
+//! Finds the commit for `palisade --version`, chooses how the program is linked, and warns of a
+//! missing console. Cargo prints the warning of this package after those of all others.
 
-#![expect(clippy::disallowed_methods, reason = "a build script reads its environment and asks git")]
+#![expect(clippy::disallowed_methods, reason = "a build script reads its environment and asks programs")]
 
 use std::env;
 use std::path::Path;
@@ -31,12 +31,44 @@ fn main() {
         env::var(NAME_COMMIT).is_ok_and(|value| value == "1") || Path::new(".cargo-ok").exists();
     let commit = is_for_users.then(watched_commit).flatten();
     println!("cargo::rustc-env=PALISADE_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
+    for option in linker_options() {
+        println!("cargo::rustc-link-arg-bins=-Wl,{option}");
+    }
     if env::var_os("DEP_PALISADE_CONSOLE_BUILT").is_none() {
         println!(
             "cargo::warning=built without the console: install Node 20 or newer, then run `make build` or \
              repeat `cargo install` with --force"
         );
     }
+}
+
+/// Options that make the program smaller.
+fn linker_options() -> Vec<&'static str> {
+    let is = |variable, value| env::var(variable).is_ok_and(|found| found == value);
+    if !is("TARGET", "x86_64-unknown-linux-gnu") || !is("HOST", "x86_64-unknown-linux-gnu") {
+        return Vec::new();
+    }
+    let mut options = Vec::new();
+    if glibc_version().is_some_and(|version| [2, 36] <= version) {
+        options.push("-z,pack-relative-relocs");
+    }
+    // Functions with the same code become one, which would give backtraces wrong names.
+    if is("PROFILE", "release") && is("DEBUG", "false") && links_with_lld() {
+        options.push("--icf=all");
+    }
+    options
+}
+
+/// The Rust of rustup brings `lld`. That of a distribution may use GNU `ld`, which has no `--icf`.
+fn links_with_lld() -> bool {
+    let libraries = env::var("RUSTC").ok().and_then(|rustc| output_of(&rustc, &["--print", "target-libdir"]));
+    libraries.is_some_and(|folder| Path::new(&folder).with_file_name("bin/gcc-ld").exists())
+}
+
+fn glibc_version() -> Option<[u32; 2]> {
+    let text = output_of("getconf", &["GNU_LIBC_VERSION"])?;
+    let mut numbers = text.strip_prefix("glibc ")?.split('.');
+    Some([numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?])
 }
 
 /// Also has Cargo run this script again when the answer may have changed.
@@ -52,6 +84,10 @@ fn watched_commit() -> Option<String> {
 
 /// `None` for sources without history, even inside another repository.
 fn git(arguments: &[&str]) -> Option<String> {
-    let output = Path::new(".git").exists().then(|| Command::new("git").args(arguments).output())?.ok()?;
+    Path::new(".git").exists().then(|| output_of("git", arguments))?
+}
+
+fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
+    let output = Command::new(program).args(arguments).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

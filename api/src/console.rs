@@ -4,11 +4,14 @@
 //! looks like a file, such as `/ip/45.143.9.131`.
 
 use std::borrow::Cow;
+use std::io::Read;
 
+use flate2::read::GzDecoder;
 use http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, VARY,
 };
 use http::{HeaderMap, StatusCode};
+use sha2::{Digest, Sha256};
 use warp::reply::Response;
 
 use crate::entity_tag;
@@ -101,7 +104,15 @@ fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(Console
     let acceptable = Encoding::ALL.into_iter().filter(|encoding| accepts(accepted, *encoding));
     let mut forms =
         acceptable.filter_map(|encoding| Some((files(&[name, encoding.suffix()].concat())?, encoding)));
-    forms.next()
+    forms.next().or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
+}
+
+/// The program holds most files only in their compressed forms.
+fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
+    let packed = files(&[name, Encoding::Gzip.suffix()].concat())?;
+    let mut bytes = Vec::new();
+    GzDecoder::new(&*packed.bytes).read_to_end(&mut bytes).ok()?;
+    Some(ConsoleFile { sha256: Sha256::digest(&bytes).into(), bytes: bytes.into() })
 }
 
 /// Whether `Accept-Encoding` allows this encoding; `q=0` means no. Identity always works: there is
@@ -181,7 +192,6 @@ fn media_type(name: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use http::header::IF_NONE_MATCH;
-    use sha2::{Digest, Sha256};
 
     use super::*;
 
@@ -219,6 +229,14 @@ mod tests {
             tags.insert(response.headers()[ETAG].clone().to_str().unwrap().to_owned());
         }
         assert_eq!(tags.len(), 3, "each coding has its own tag");
+    }
+
+    #[test]
+    fn a_file_that_is_held_compressed_is_unpacked_for_a_client_that_takes_no_coding() {
+        let name = "assets/app-1a2b3c.js";
+        let only_packed = |name: &str| fixture(name).filter(|_| name.ends_with(Encoding::Gzip.suffix()));
+        let (found, encoding) = find(only_packed, name, &HeaderMap::new()).unwrap();
+        assert_eq!((found.bytes, encoding), (fixture(name).unwrap().bytes, Encoding::Identity));
     }
 
     #[test]

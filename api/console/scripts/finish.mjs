@@ -69,6 +69,8 @@ for (const path of filesUnder(dist)) {
     `${path}.br`,
     brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 11 } }),
   );
+  // The program is 2 MiB smaller for it. A host unpacks the .gz for a client that takes neither.
+  if (relative(dist, path).startsWith('assets/')) rmSync(path);
 }
 
 const manifestPath = join(dist, '.vite/manifest.json');
