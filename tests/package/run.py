@@ -217,7 +217,7 @@ def support(world):
     helper.sh("apt-get install -y openssh-client")
     helper.sh("for name in helper other; do ssh-keygen -q -t ed25519 -N '' -f $name; done")
     host.put(helper.root / "root/helper.pub")
-    opening = manual("support.md", "Open")
+    opening = manual("users.md", "Give temporary SSH access")
     has(host.says(opening), "install the package openssh-server")
     # With the module that moves sessions out of their unit, and a locked root, as on most servers.
     host.sh("apt-get install -y openssh-server libpam-systemd; usermod -p '!' root")
@@ -232,13 +232,13 @@ def support(world):
     has(helper.says(f"{ssh} -i other true"), "Permission denied")
     session = subprocess.Popen(helper.command(f"{ssh} -i helper 'setsid -f tail -f /dev/null; cat' 2>&1"), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     host.wait_for("pgrep -l tail", "tail")
-    has(host.sh(manual("support.md", "Close")), "is open", "is closed")
+    has(host.sh(manual("users.md", "Give temporary SSH access", 1)), "is open", "is closed")
     session.wait(PATIENCE)
     assert host.says("pgrep tail") == "", "a session has outlived the opening"
     has(helper.says(f"{ssh} -i helper true"), "Connection refused")
     host.wait_for("palisade audit list support", "support.close")
     fingerprint = helper.sh("ssh-keygen -lf helper.pub").split()[1]
-    has(host.sh(manual("support.md", "See what happened")), "support.open", "support.sign-in", f"from {helper.address}", fingerprint)
+    has(host.sh(manual("users.md", "Give temporary SSH access", 2)), "support.open", "support.sign-in", f"from {helper.address}", fingerprint)
 
     # It closes by itself, and needs no running host. A slow machine may not see it open.
     host.sh("systemctl stop palisade")
@@ -254,7 +254,7 @@ def support(world):
 def support_is_closed(world):
     assert world.hosts[1].sh("palisade support show; ss -Htln 'sport 2244'") == "remote support is closed\n"
     # And the purge this one.
-    world.hosts[1].sh(manual("support.md", "Open"))
+    world.hosts[1].sh(manual("users.md", "Give temporary SSH access"))
 
 
 def recover(world):
