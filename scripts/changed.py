@@ -58,7 +58,7 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
         return [f"console {file}", "module browser::"]
     if file.startswith("tests/guest/"):
         return ["module servers::"]
-    if file.startswith("tests/protection/") or file == "docs/integrations/asterisk.md":
+    if file.startswith("tests/protection/") or file == "docs/hep.md":
         return ["module real_systems::"]
     if file.startswith("tests/calls/"):
         return ["module calls::"]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/integrations/asterisk.md with a real Asterisk that has TLS phones and plain ones.
+"""Follows the section "Asterisk" of docs/hep.md with a real Asterisk that has TLS phones and plain ones.
 
 Needs root. Exits with 1 if a check fails, and with 2 if it cannot run.
 """
@@ -18,7 +18,7 @@ from host import Host, unless_dropped
 from lab import LONG, PROJECT, SYSTEM, SetupError, within
 from wire import Line
 
-PAGE = PROJECT / "docs/integrations/asterisk.md"
+PAGE = PROJECT / "docs/hep.md"
 BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
 ACCOUNTS = [str(number) for number in range(100, 112)]
 BUDGET, PATIENCE = 12, 15
@@ -166,10 +166,10 @@ class Trial:
 async def follow_page(place, program):
     trial = Trial(place, program)
     await trial.start()
-    blocks = BLOCK.findall(PAGE.read_text())
+    blocks = BLOCK.findall(PAGE.read_text().split("\n## Asterisk\n")[1].split("\n## ")[0])
     for language, text in blocks:
         await trial.follow(language, textwrap.dedent(text))
-    trial.check("the page ends with a check", "palisade doctor" in blocks[-1][1])
+    trial.check("the section ends with a check", "palisade doctor" in blocks[-1][1])
     await asyncio.gather(trial.guesser("10.2.0.7", "tls"), trial.guesser("10.2.1.7", "udp"),
                          trial.typos("10.3.0.7"), trial.office("10.4.0.7"))
     trial.host.check()
