@@ -195,7 +195,7 @@ test-upgrade: release setup-test
 	scripts/packages.sh mmdebstrap debian-archive-keyring
 	tests/package/servers.py --dist target/dist $(TEST_UPGRADE)
 
-## follows docs/start.md on bare Debian 12 and 13, from the apt repository to a pulled plug
+## follows docs/start.md on bare Debian 12 and 13, from the package files to a pulled plug
 test-tutorial: release setup-test
 	scripts/packages.sh rclone pngquant sqlite3
 	tests/tutorial/run.py --dist target/dist $(TEST_TUTORIAL)

@@ -1,4 +1,10 @@
-# The machines for setup.yml. /usr/share/doc/palisade/docs/ansible.md has all variables.
+# The machines for setup.yml: see /usr/share/doc/palisade/docs/install.md. Each variable can be set for the group or for one machine.
+#   palisade_repository         your own apt repository; required
+#   palisade_address            the IP address at which the other hosts reach this one; by default ansible_host
+#   palisade_bridge_on          the interface that goes into the servers' bridge, or auto; by default no bridge is made
+#   palisade_erase_disks        a list of unused disks for the pool, of which two make a mirror; by default no pool is made
+#   palisade_server_addresses   the addresses that servers get on the bridge; by default no network is made
+#   palisade_own_networks       a list of networks that the host never blocks
 palisade_hosts:
   hosts:
     proc1:

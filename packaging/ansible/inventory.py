@@ -2,7 +2,11 @@
 """An inventory for Ansible: the hosts of a Palisade cluster, and its servers by host and by customer.
 
 It takes PALISADE_SERVER, PALISADE_CA and PALISADE_TOKEN from the environment, as `palisade` does.
-See /usr/share/doc/palisade/docs/ansible.md.
+See /usr/share/doc/palisade/docs/install.md.
+
+The groups are palisade_hosts, palisade_servers, palisade_running, host_NAME and customer_NAME. In a group's name a hyphen
+becomes _, an underscore U and a dot D. The server pbx is called server_pbx. `ansible-inventory --list` shows the variables.
+Ansible never evaluates a template in their values, but in a shell command they still need `| quote`.
 """
 
 import argparse

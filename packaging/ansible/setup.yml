@@ -1,5 +1,5 @@
 # Makes one cluster of the Debian machines in the group palisade_hosts: ansible-playbook -i hosts.yml setup.yml
-# It upgrades nothing, since that must go host by host. See /usr/share/doc/palisade/docs/ansible.md.
+# It upgrades nothing, since that must go host by host. See /usr/share/doc/palisade/docs/install.md.
 - name: Install Palisade
   hosts: palisade_hosts
   become: true

@@ -1,4 +1,4 @@
-"""Steps that follow docs/ansible.md with Debian's ansible-core, from a fourth machine over SSH."""
+"""Steps that follow the sections on Ansible in docs/install.md with Debian's ansible-core, from a fourth machine over SSH."""
 
 import json
 import re
@@ -10,11 +10,11 @@ from pages import has, manual
 if TYPE_CHECKING:
     from run import World
 
-PAGE = "ansible.md"
+PAGE = "install.md"
 # Ansible refuses to start without UTF-8.
 SHELL = "export LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=true\n"
-PLAY = SHELL + manual(PAGE, "Set up three hosts").strip()
-*EXPORTS, GRAPH = manual(PAGE, "Use the cluster as an inventory", 1).splitlines(keepends=True)
+PLAY = SHELL + manual(PAGE, "Set up hosts with Ansible").strip()
+*EXPORTS, GRAPH = manual(PAGE, "Use the cluster as an Ansible inventory", 1).splitlines(keepends=True)
 SIGNED_IN = SHELL + "".join(EXPORTS)
 DISPLAY_NAME = "Bänk {{ 6 * 7 }} {% if true %}"
 
@@ -29,7 +29,7 @@ def prepare_machines(world: "World") -> None:
     mirror = world.repository.served / "debian"
     run(["cp", "--recursive", desk.root / "var/cache/apt/archives", mirror])
     run(["env", "--chdir", mirror, "sh", "-c", r"for file in *%*; do mv $file $(echo $file | tr % -); done; dpkg-scanpackages . >Packages"])
-    desk.sh(manual("install.md", "Install the package").replace("palisade-host", "palisade ansible-core openssh-client"))
+    desk.sh(manual("install.md", "Install from your own repository").replace("palisade-host", "palisade ansible-core openssh-client"))
     desk.sh("cp /usr/share/palisade/ansible/* .; sed -i 's/# palisade_erase/palisade_erase/' hosts.yml; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
     for host in world.hosts:
         host.sh("apt-get install -y ifupdown openssh-server")
@@ -82,7 +82,7 @@ def list_servers(world: "World") -> None:
         one.sh(f"palisade customer add {customer} --display-name '{DISPLAY_NAME}'")
         one.sh(f"palisade network add net-{host} 10.9{host[-1]}.0.0/24 --customer {customer}")
         one.sh(f"palisade server add {server} --customer {customer} --network net-{host} --host {host} --memory 64M --grace 5")
-    one.sh("palisade server stop localhost\n" + manual(PAGE, "Use the cluster as an inventory"))
+    one.sh("palisade server stop localhost\n" + manual(PAGE, "Use the cluster as an Ansible inventory"))
     world.desk.put(one.root / "root/token", one.root / "var/lib/palisade/keys/ca.pem")
     world.desk.wait_for(f"{SIGNED_IN}{GRAPH.strip()} palisade_running", "server_proc1")
     of_the_bank = {group: ["server_proc1"] for group in ("palisade_servers", "palisade_running", "host_proc2", "customer_city_bank")}
@@ -97,7 +97,7 @@ def list_servers(world: "World") -> None:
 
 
 def use_the_inventory(world: "World") -> None:
-    said = world.desk.sh(f"cat >uptime.yml\n{SIGNED_IN}ansible-playbook -v -i inventory.py uptime.yml", manual(PAGE, "Reach a server without SSH"))
+    said = world.desk.sh(f"cat >uptime.yml\n{SIGNED_IN}ansible-playbook -v -i inventory.py uptime.yml", manual(PAGE, "Use the cluster as an Ansible inventory", 2))
     has(said, "server_proc1 -> proc2", "load average")
     show = "server_proc1 -m debug -a 'msg=<{{palisade_customer_display_name}}>'"
     has(world.desk.sh(f"{SIGNED_IN}ansible -i inventory.py {show}"), f"<{DISPLAY_NAME}>")
@@ -122,7 +122,7 @@ def replace_the_first_host(world: "World") -> None:
     """It must join the others, and not begin a cluster again."""
     one, two, _ = world.hosts
     two.sh("palisade host remove proc1 --yes")
-    one.sh(manual("install.md", "Remove it"))
+    one.sh(manual("install.md", "Remove Palisade"))
     said = world.desk.sh(f"{PLAY} -e palisade_erase_disks=none")
     assert changes(said) == {"proc1": 4, "proc2": 0, "proc3": 0}, said
     world.wait_until_whole()

@@ -122,7 +122,7 @@ class World:
 
     def purge(self):
         for host in self.hosts:
-            host.sh("rm -f palisade_*.deb\n" + manual("install.md", "Remove it"))
+            host.sh("rm -f palisade_*.deb\n" + manual("install.md", "Remove Palisade"))
             left = host.sh(
                 "find / /run /tmp /dev -xdev -iname '*palisade*' ! -path '/var/cache/man/*'; find / -xdev '(' -nouser -o -nogroup ')'\n"
                 "nft list ruleset; ip link | grep xdp || true; grep palisade /etc/passwd /etc/group || true\n"
@@ -136,10 +136,10 @@ def install(world):
     one, two, three = world.hosts
     for host in world.hosts:
         world.bring_package(host)
-        has(host.sh(manual("install.md", "Install without a repository", 1)), "palisade setup")
+        has(host.sh(manual("install.md", "Install the packages", 1)), "palisade setup")
         has(host.sh(manual("install.md", "Check the machine")), "(commit ")
         assert host.says("systemctl is-active palisade") == "inactive\n"
-    setup, start = manual("install.md", "Set up the host"), manual("install.md", "Start it")
+    setup, start = manual("install.md", "Set up the host"), manual("install.md", "Start the service")
     said = one.sh(setup, "\n\n10.0.0.2\n\neth9\n\n192.0.2.0/24\n")
     has(said, "'10.0.0.2' is not an address of this machine", "'eth9' is not a device", "watches eth0")
     password = max(one.sh(start).splitlines()[-1].split(), key=len)
@@ -187,7 +187,7 @@ def inspect(world):
 def reload_and_rotate(world):
     one = world.hosts[0]
     one.sh("sed -i 's/^.firewall.$/&\\non_stop = \"keep\"/' /etc/palisade/palisade.toml")
-    one.sh(manual("service.md", "Change the configuration"))
+    one.sh(manual("install.md", "Change the configuration"))
     one.wait_for("journalctl -u palisade -p warning", "needs a restart")
     one.wait_for("journalctl -u palisade -p info", "reloaded")
     assert "reloaded" not in one.sh("journalctl -u palisade -p warning")
@@ -197,8 +197,8 @@ def reload_and_rotate(world):
     has(one.says("palisade check"), "bad      outside", "Permission denied")
     one.sh("rm /etc/palisade/company.pem; mv palisade.toml /etc/palisade/")
 
-    one.sh("install -D -m 644 /dev/stdin /etc/systemd/system/palisade.service.d/override.conf", manual("service.md", "Log"))
-    one.sh("cat >rotation; systemctl daemon-reload; systemctl restart palisade", manual("service.md", "Log", 1))
+    one.sh("install -D -m 644 /dev/stdin /etc/systemd/system/palisade.service.d/override.conf", manual("install.md", "Read the logs"))
+    one.sh("cat >rotation; systemctl daemon-reload; systemctl restart palisade", manual("install.md", "Read the logs", 1))
     one.sh("logrotate --force rotation")
     one.wait_for("cat /var/log/palisade/palisade.log", "reloaded")
     has(one.sh("cat /var/log/palisade/palisade.log.1"), "serves")
@@ -273,7 +273,7 @@ def tarball(world):
     host.sh("apt-get install -y nftables libpcap0.8\n" + manual("install.md", "Install the tarball"))
     host.sh("palisade cluster init --out new --device eth0 --host proc1=10.0.0.1:7100")
     has(host.sh("palisade setup --from new/proc1"), "good     countries")
-    host.sh(manual("install.md", "Start it"))
+    host.sh(manual("install.md", "Start the service"))
     world.wait_until_whole()
 
 

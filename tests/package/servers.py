@@ -358,7 +358,7 @@ def install_during_a_copy(host: Machine, source: Machine, target: Machine, keeps
     asked.sh(f"palisade replication add {name} --to {target.name} --every 24h --servers {name} --limit-mbps 1 --no-measure; palisade replication pause {name}")
     host.sh("mkfifo /run/go; install /dev/stdin /usr/sbin/policy-rc.d", POLICY.format(answer=101 if keeps_engines else 0))
     with ThreadPoolExecutor() as background:
-        installed = background.submit(host.sh, manual("upgrade.md", "Upgrade one host"))
+        installed = background.submit(host.sh, manual("upgrade.md", "Upgrade from your own repository", 1))
         wait("the package is about to restart", lambda: installed.done() or not host.says("test -e /run/waits || echo no"))
         try:
             asked.sh(f"palisade replication run {name} --no-wait")
@@ -373,7 +373,7 @@ def upgrade(cluster: Cluster, host: Machine, slow_copy: tuple[Machine, Machine],
     cluster.judge_copies(f"before {host.name}")
     before = cluster.read_lists()
     host.sh(manual("upgrade.md", "Before each host"))
-    host.sh(manual("upgrade.md", "Add the repository"))
+    host.sh(manual("upgrade.md", "Upgrade from your own repository"))
     install_during_a_copy(host, *slow_copy, keeps_engines)
     assert runs_installed_program(host, "palisade")
     cluster.wait_until_whole()
@@ -413,7 +413,7 @@ def upgrade_the_site(cluster: Cluster) -> None:
     """So far it took copies from a newer host. Now it also takes them from an older one."""
     site, three = cluster.site, cluster.hosts[2]
     before = {point["id"] for point in rows(site, "site points")}
-    has(site.sh(manual("upgrade.md", "Add the repository") + manual("upgrade.md", "Upgrade one host")), "Unpacking palisade", "\nactive\n")
+    has(site.sh(manual("upgrade.md", "Upgrade from your own repository") + manual("upgrade.md", "Upgrade from your own repository", 1)), "Unpacking palisade", "\nactive\n")
     assert runs_installed_program(site, "palisade") and runs_installed_program(site, "palisade-engines")
     site.wait_for("palisade cluster status", "enforcing")
     with cluster.without_copies():
@@ -465,7 +465,7 @@ def change_the_guest(cluster: Cluster) -> None:
 
 
 def add_the_host_package(cluster: Cluster) -> None:
-    has(cluster.hosts[0].sh(manual("install.md", "Install the package")), "Setting up palisade-host")
+    has(cluster.hosts[0].sh(manual("install.md", "Install from your own repository")), "Setting up palisade-host")
     cluster.guest_runs_on()
 
 
@@ -514,10 +514,10 @@ def upgrade_by_apt(cluster: Cluster) -> None:
     """The site too."""
     groups = [cluster.machines] if cluster.options.defaults == "at-once" else [[host] for host in cluster.machines]
     for host in cluster.machines:
-        host.sh(manual("upgrade.md", "Add the repository") + "apt-get update; apt-get install -y --download-only palisade")
+        host.sh(manual("upgrade.md", "Upgrade from your own repository") + "apt-get update; apt-get install -y --download-only palisade")
     for group in groups:
         with ThreadPoolExecutor() as together:
-            for said in together.map(lambda host: host.sh(manual("upgrade.md", "Upgrade one host")), group):
+            for said in together.map(lambda host: host.sh(manual("upgrade.md", "Upgrade from your own repository", 1)), group):
                 has(said, "Unpacking palisade", "\nactive\n")
         assert all(runs_installed_program(host, unit) for host in group for unit in ("palisade", "palisade-engines"))
         cluster.wait_until_whole()

@@ -32,7 +32,7 @@ def refuse_wrong_arguments(world: "World") -> None:
 
 def refuse_changes(world: "World") -> None:
     (host,), served = world.hosts, world.repository.served
-    host.sh(manual("install.md", "Install the package").splitlines()[0])
+    host.sh(manual("install.md", "Install from your own repository").splitlines()[0])
     with changed(served / "dists/stable/InRelease", b"Label: Palisade", b"Label: Stockade"):
         expect_refusal(host, "is not signed")
     with changed(next(served.rglob("Packages")), b"Section: net", b"Section: web"):
@@ -53,7 +53,7 @@ def refuse_a_foreign_key(world: "World") -> None:
 def accept_a_new_key(world: "World") -> None:
     """The administrator fetches the file with the key again."""
     (host,) = world.hosts
-    has(host.sh(manual("install.md", "Install the package")), "Setting up palisade-host", "palisade setup")
+    has(host.sh(manual("install.md", "Install from your own repository")), "Setting up palisade-host", "palisade setup")
     assert host.sh("dpkg --verify palisade palisade-host") == ""
 
 
@@ -75,7 +75,7 @@ def changed(file: Path, old: bytes, new: bytes) -> Iterator[None]:
 
 def expect_refusal(host: Machine, reason: str) -> None:
     host.sh("rm -f /var/lib/apt/lists/{,partial/}apt.example.com* /var/cache/apt/archives/partial/*")
-    has(host.says(manual("install.md", "Install the package").splitlines()[1]), reason)
+    has(host.says(manual("install.md", "Install from your own repository").splitlines()[1]), reason)
     assert not (host.root / "usr/bin/palisade").exists()
 
 

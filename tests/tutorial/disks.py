@@ -9,7 +9,7 @@ from pathlib import Path
 
 from lab import Host, Lab, has, run, wait
 from machines import Machine
-from reader import commands_to_install
+from reader import script_to_install
 
 SQLITE = "/opt/db/ld.so --library-path /opt/db /opt/db/sqlite3 /ledger.db"
 # It prints the number of each row that is committed.
@@ -60,7 +60,7 @@ class Disks:
         wait("the alert", lambda: "pool-disk-failing" in self.alerts())
 
     def install(self, host: Host) -> None:
-        host.sh("\n".join(commands_to_install(self.lab.suite)).replace("palisade-host", "palisade lxc btrfs-progs busybox-static bridge-utils iputils-ping"))
+        host.sh(script_to_install("lxc btrfs-progs busybox-static bridge-utils iputils-ping"))
 
     def invitation(self) -> str:
         return re.findall(r"palisade setup .*--join \S+", self.first.sh("palisade cluster token add --hosts 1"))[0]

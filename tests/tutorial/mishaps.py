@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from lab import GATEWAY, INTERFACES, SOURCE, Host, Lab, Terminal, has, wait
 from outside import PASSWORD, Services
-from reader import commands, commands_to_install
+from reader import commands, script_to_install
 
 BRIDGE = "palisade setup --new --name proc1 --address 192.0.2.11 --own-networks none --outside-allow none --erase-disks none --bridge-on eth0"
 MORE_INTERFACES = """\tmtu 1400
@@ -70,8 +70,8 @@ class Mishaps:
 
     def install(self) -> None:
         # Less than palisade-host, since this host runs no server.
-        few = f"palisade lxc btrfs-progs restic bridge-utils iputils-ping fdisk {'isc-dhcp-client' if self.lab.suite == 'bookworm' else 'dhcpcd-base'}"
-        self.host.sh("\n".join(commands_to_install(self.lab.suite)).replace("palisade-host", few))
+        few = f"lxc btrfs-progs restic bridge-utils iputils-ping fdisk {'isc-dhcp-client' if self.lab.suite == 'bookworm' else 'dhcpcd-base'}"
+        self.host.sh(script_to_install(few))
 
     def used_disks_are_refused(self) -> None:
         digest = "head -qc 4M /dev/sdb /dev/sdc | sha256sum"
@@ -146,7 +146,7 @@ class Mishaps:
     def interrupted_runs_are_finished(self) -> None:
         """By the command for scripts from the manual."""
         self.configure(INTERFACES.format(address=self.host.address))
-        (command,) = commands((SOURCE / "docs/setup.md").read_text())
+        (command,) = commands((SOURCE / "docs/install.md").read_text().split("\n## Set up from a script\n")[1])
         keys = f"RESTIC_REST_USERNAME=pbx\nRESTIC_REST_PASSWORD={PASSWORD}\nRESTIC_PASSWORD=another {PASSWORD}\n"
         self.host.sh("umask 077; cat >keys.env; echo wrong >mail.txt", keys)
         terminal = self.unconfirmed_bridge()

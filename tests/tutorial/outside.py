@@ -1,4 +1,4 @@
-"""What the tutorial's reader has besides his hosts: Debian's mirror, the apt repository, mail, a backup server and phones."""
+"""What the tutorial's reader has besides his hosts: Debian's mirror, mail, a backup server and phones."""
 
 import contextlib
 import ctypes
@@ -20,7 +20,6 @@ from lab import OFFICE, SOURCE, WORK, Lab, Namespace, run, wait
 # `lab` has put tests/package first on the path.
 # isort: split
 from machines import Machine
-from repository import Repository
 
 SERVICES, PASSWORD = "192.0.2.251", "Tq4-of-the-test"
 NAMES = ("mail.example.com", "backup.example.com")
@@ -69,9 +68,8 @@ class Mirror(http.server.BaseHTTPRequestHandler):
 
 
 class Services:
-    def __init__(self, lab: Lab, dist: Path) -> None:
+    def __init__(self, lab: Lab) -> None:
         self.folder, place = lab.folder / "services", lab.switch.plug(SERVICES)
-        self.repository = Repository(lab.switch, dist.glob("*.deb"), "192.0.2.250")
         for folder in (self.folder / "backups", WORK / "mirror"):
             folder.mkdir(parents=True, exist_ok=True)
         both = self.certify()
@@ -96,13 +94,13 @@ class Services:
 
     def introduce(self, machine: Machine) -> None:
         """Does for a machine what DNS, a public authority and a route to the mirror would do."""
-        self.repository.introduce(machine)
         authority = (self.folder / "ca.pem").read_text()
         date_checks = run(["apt-config", "dump", "Acquire::Check-Valid-Until", "Acquire::Check-Date"])
         for path, text in {
             "etc/hosts": f"{SERVICES} {' '.join(NAMES)}\n",
             "usr/local/share/ca-certificates/services.crt": authority,
             "etc/ssl/certs/ca-certificates.crt": authority,
+            "etc/apt/apt.conf.d/90no-retries": "Acquire::Retries 0;\n",
             "etc/apt/apt.conf.d/90mirror": f'Acquire::http::Proxy "http://{SERVICES}:3142";\nAcquire::https::Proxy DIRECT;\n{date_checks}',
         }.items():
             with (machine.root / path).open("a") as file:

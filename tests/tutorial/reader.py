@@ -10,8 +10,7 @@ from pathlib import Path
 from lab import SOURCE, Host, Lab, Terminal, has, wait
 from outside import PASSWORD, Mirror, Phone, Services, answers_sip
 
-# Debian 12 needs `apt-get update` as a command of its own.
-MOST_COMMANDS, MOST_CLICKS = {"bookworm": 4, "trixie": 3}, 15
+MOST_COMMANDS, MOST_CLICKS = {"bookworm": 3, "trixie": 3}, 15
 
 
 def section(number: int) -> str:
@@ -27,10 +26,16 @@ def answers(text: str) -> dict[str, str]:
     return {asked: cell[1:-1] if cell[0] == "`" else {"Enter": "", "the password": PASSWORD}[cell] for asked, cell in rows}
 
 
-def commands_to_install(suite: str) -> list[str]:
-    *first, last = commands(section(1))
-    option, instead = re.findall(r"Debian 12 lacks `(.*?)`: leave it out, and run `(.*?)` before that line", section(1))[0]
-    return [*first, instead, last.replace(f" {option}", "")] if suite == "bookworm" else [*first, last]
+def commands_to_install() -> list[str]:
+    """The block before these builds the packages and copies them to the hosts. `make` and run.py have done that."""
+    return commands(section(1), 1)
+
+
+def script_to_install(few: str) -> str:
+    """Takes these packages of Debian in place of palisade-host."""
+    script = "\n".join(commands_to_install())
+    has(script, "./palisade*.deb")
+    return script.replace("./palisade*.deb", f"./palisade_*.deb {few}")
 
 
 class Reader:
@@ -82,7 +87,7 @@ class Reader:
     def install(self) -> None:
         self.started, Mirror.seconds = time.monotonic(), 0
         for host in self.hosts:
-            for command in commands_to_install(self.lab.suite):
+            for command in commands_to_install():
                 self.enter(host, command)
 
     def set_up_the_first_host(self) -> None:

@@ -22,8 +22,9 @@ STORIES = {"tutorial": 3, "mishaps": 1, "disks": 3}
 def play(story: str, suite: str, options: argparse.Namespace) -> int:
     with ExitStack() as cleanup:
         lab = Lab(cleanup, suite)
-        services, model = Services(lab, options.dist), lab.install_debian()
+        services, model = Services(lab), lab.install_debian()
         services.introduce(model)
+        model.put(*options.dist.glob("*.deb"))
         hosts = [Host(lab, number + 1, model) for number in range(STORIES[story])]
         for host in hosts:
             host.switch_on()
@@ -44,7 +45,7 @@ def play(story: str, suite: str, options: argparse.Namespace) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--dist", type=Path, required=True, help="what `scripts/package.sh release` wrote")
+    parser.add_argument("--dist", type=Path, required=True, help="what `make deb` wrote")
     parser.add_argument("--suite", action="append", choices=MOST_COMMANDS, help="Debian's release (default: both)")
     parser.add_argument("--story", action="append", choices=STORIES, help="(default: all)")
     parser.add_argument("--pictures", action="store_true", help="also write the tutorial's pictures")
