@@ -4,7 +4,7 @@
     tests/faults/encryption.py --palisade target/release/palisade
 
 Needs root. The labs `ipv4`, `ipv6` and `cluster` run under Debian's kernel, in an emulated machine. Before them, the lab `lacking`
-runs under this machine's kernel, if that has no WireGuard. docs/internals/testing/networks.md describes the checks.
+runs under this machine's kernel, if that has no WireGuard.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 

@@ -3,7 +3,7 @@
 
     tests/faults/networks.py --palisade target/release/palisade [LAB...]
 
-Needs root. Each lab has three hosts of its own; docs/internals/testing/networks.md describes them.
+Needs root. Each lab has three hosts of its own; `LABS` lists them.
 Exits with 1 if the product fails, and with 2 if the test cannot run.
 """
 
