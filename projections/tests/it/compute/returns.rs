@@ -83,13 +83,15 @@ fn a_customer_with_too_many_deleted_servers_loses_none_and_deletes_no_further_on
 }
 
 #[test]
-fn a_pool_without_room_for_the_snapshot_lets_its_server_go() {
+fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.work_until(Some(Step::Snapshot));
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
-    assert_eq!(cluster.job().step(), Some(Step::Wipe));
-    cluster.work_until(None);
+    let outcome = cluster.job().end.map(|(_, outcome)| outcome);
+    assert!(matches!(outcome, Some(JobOutcome::Failed(problem)) if problem.detail.contains("--purge")));
+    assert!(cluster.vps("pbx").is_on && cluster.state().leftovers().next().is_none());
+    cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!((cluster.state().servers().count(), cluster.deleted().len()), (0, 0));
 }
 

@@ -78,17 +78,27 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// A deletion goes on without its snapshot if there is no volume, or no room. After any other
-    /// failure its host keeps the volume as data left behind, once it can.
+    /// A deletion goes on without its snapshot if there is no volume. In a full pool it fails, since
+    /// the user may prefer to erase the server. A customer's removal cannot ask that. There, and
+    /// after any other failure, the host keeps the volume as data left behind, once it can.
     pub(in crate::decide::compute) fn after_failed_keeping(
         &self,
         job: &Job,
         problem: &Problem,
     ) -> Vec<Event> {
-        match matches!(problem.code, ProblemCode::Missing | ProblemCode::NoSpace) {
-            true => vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()],
-            false => self.end(job, JobOutcome::Completed),
+        if problem.code == ProblemCode::Missing {
+            return vec![JobPlanned { job: job.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
         }
+        let by_itself = job.subject.as_ref().filter(|vps| self.compute.removal_of(&vps.partition).is_none());
+        let Some(vps) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
+            return self.end(job, JobOutcome::Completed);
+        };
+        let name = &vps.name;
+        let detail = format!(
+            "{name} is not removed, since its pool has no room to keep its data for an undelete; make room, \
+             or erase it for good with `palisade server remove {name} --purge`"
+        );
+        self.end(job, JobOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)))
     }
 
     /// The end of a deletion. If its host has not answered, it only frees the name and the addresses,
