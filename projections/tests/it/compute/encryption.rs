@@ -83,3 +83,16 @@ fn a_host_without_wireguard_stops_only_new_tunnels() {
     cluster.grant(choose(Encrypt::Never));
     cluster.grant(span("lan", true));
 }
+
+#[test]
+fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_encrypted() {
+    let mut cluster = Cluster::new();
+    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.grant(span("lan", true));
+    cluster.report(TWO, sending(ONE, None));
+    let move_to_two = ComputeCommand::Move(cluster.pbx, Some(TWO));
+    cluster.refuse(move_to_two.clone(), "cannot_encrypt", "would travel in clear text");
+    cluster.report(ONE, sending(TWO, Some(Lane::Odd)));
+    cluster.report(TWO, sending(ONE, Some(Lane::Odd)));
+    cluster.grant(move_to_two);
+}

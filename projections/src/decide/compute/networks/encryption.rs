@@ -1,8 +1,10 @@
 //! Which tunnels are encrypted, and what the hosts have seen of that.
 
+use std::collections::BTreeSet;
+
 use log_format::event::{
     ComputeEvent, Encrypt, EncryptionLack, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
-    Lane, NetworkRoutingSet, Privilege, VpsNetwork,
+    Lane, NetworkRoutingSet, Nic, Privilege, VpsNetwork,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -118,6 +120,20 @@ impl Compute {
         }
     }
 
+    /// The host to which a server with these interfaces would be the first to send from `host`
+    /// through a tunnel that lacks its encryption.
+    pub(in crate::decide::compute) fn exposed_peer(&self, host: HostId, nics: &[Nic]) -> Option<HostId> {
+        let addresses = nics.iter().flat_map(|nic| &nic.addresses);
+        let networks = addresses.filter_map(|address| self.network(&address.network));
+        networks.filter(|network| self.has_tunnel(network)).find_map(|network| {
+            let hosts = BTreeSet::from_iter(self.servers_on(network).map(|vps| vps.place.host));
+            if hosts.contains(&host) {
+                return None;
+            }
+            hosts.into_iter().find(|peer| self.tunnel_state([host, *peer]) == TunnelState::Exposed)
+        })
+    }
+
     /// The first of these hosts that cannot encrypt, and why.
     pub fn first_lack(&self, hosts: impl IntoIterator<Item = HostId>) -> Option<(HostId, EncryptionLack)> {
         hosts.into_iter().find_map(|host| Some((host, self.encryption_of(host)?.lack?)))
@@ -160,6 +176,21 @@ impl Rules<'_> {
             seen.keys.len() <= Lane::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
         let is_news = is_bounded && self.compute.is_encryption_news(host, &seen);
         is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
+    }
+
+    pub(in crate::decide::compute) fn need_encrypted_tunnels(
+        &self,
+        host: HostId,
+        nics: &[Nic],
+    ) -> Result<(), Refused> {
+        let Some(peer) = self.compute.exposed_peer(host, nics) else { return Ok(()) };
+        let detail = format!(
+            "calls between {} and {} would travel in clear text, since their tunnel is not encrypted yet; \
+             `palisade network tunnels` shows why",
+            self.host_name(host),
+            self.host_name(peer)
+        );
+        Err(Refused::Conflict("cannot_encrypt", detail))
     }
 
     /// Passes a command's events on, unless they make a tunnel that a host could not encrypt.

@@ -133,7 +133,8 @@ impl Compute {
         let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
         let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
         let serves = !self.is_away(host) && self.hindrance(&place, needs.nics).is_none();
-        (can_run && has_bridges && fits && serves).then_some(place)
+        let is_exposed = needs.must_fit.is_some() && self.exposed_peer(host, needs.nics).is_some();
+        (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
     }
 
     /// Whether a network of these cards ends at each host, and has servers only on other hosts.
@@ -259,6 +260,10 @@ impl Rules<'_> {
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.need_bridge(network, host))?;
+        // For a takeover, calls in clear text are better than none.
+        if needs.must_fit.is_some() {
+            self.need_encrypted_tunnels(host, needs.nics)?;
+        }
         let place = PoolRef { host, pool: pool.name.clone() };
         if let Some(hindrance) = self.compute.hindrance(&place, needs.nics) {
             return Err(Refused::Conflict(
