@@ -22,7 +22,7 @@ const FULL_NUMBER: usize = 7;
 pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
 
 pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
-    format!("{:011x}{:05x}", micros(began) / 1_000, crc32fast::hash(sip_call_id.as_bytes()) >> 12)
+    format!("{}{:05x}", CallRecord::id_prefix(micros(began)), crc32fast::hash(sip_call_id.as_bytes()) >> 12)
 }
 
 /// When the call with this id has begun, in microseconds.
@@ -176,5 +176,18 @@ fn digits(typed: &str) -> String {
         // The code of a country has up to three digits, and a national call leaves it out.
         length if typed.starts_with('+') && FULL_NUMBER + 3 < length => digits.chars().skip(3).collect(),
         _ => digits.trim_start_matches('0').to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_prefix_of_the_next_millisecond_comes_after_the_calls_until_a_time() {
+        let id_at = |seconds| call_id(Timestamp::from_seconds(seconds), "a call");
+        let bound = CallRecord::id_prefix(1_800_000_000_001_000);
+        assert!(id_at(1_799_999_999) < bound && id_at(1_800_000_000) < bound);
+        assert!(bound < id_at(1_800_000_001));
     }
 }

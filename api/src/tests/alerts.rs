@@ -261,6 +261,7 @@ async fn calls_need_their_privilege_and_each_reader_is_audited_once() {
         let own = customer.get(&format!("/api/v1/{path}")).await.body;
         assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
     }
+    assert!(customer.get("/api/v1/calls?until=noon").await.body.contains("is not a time"));
     let records = auditor.get("/api/v1/audit").await.ok()["items"].as_array().unwrap().clone();
     let is_reading =
         |record: &&Value| record["action"] == "calls.read" && record.to_string().contains("bo@a.net");

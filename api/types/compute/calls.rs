@@ -48,6 +48,11 @@ pub struct CallRecord {
 }
 
 impl CallRecord {
+    /// How the ids of the calls begin that began in the millisecond of this time. Ids sort by time.
+    pub fn id_prefix(micros: u64) -> String {
+        format!("{:011x}", micros / 1_000)
+    }
+
     /// The first line of a file of calls.
     pub const CSV_HEADING: &str = "id,at,server,system,from,to,trunk,state,blame,ended_by,detail,status,\
         seconds,mos,loss_percent,jitter_ms\n";

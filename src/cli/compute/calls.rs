@@ -158,6 +158,9 @@ pub struct ListOptions {
     /// Only calls since this time, such as 2h, today or 2026-03-01
     #[arg(long, value_name = "TIME", value_parser = when::beginning)]
     since: Option<Timestamp>,
+    /// Only calls that began until this time, such as 1h or yesterday
+    #[arg(long, value_name = "TIME", value_parser = when::end)]
+    until: Option<Timestamp>,
     /// The most calls; without it, 50 as text and 10,000 otherwise
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     limit: Option<u32>,
@@ -236,6 +239,7 @@ fn each_page(
     let usual_limit = if options.format == ListFormat::Text { 50 } else { 10_000 };
     let mut left = options.limit.unwrap_or(usual_limit) as usize;
     let since = options.since.map(when::exact);
+    let until = options.until.map(when::exact);
     let mut before = None;
     loop {
         let query = query_string(&[
@@ -245,6 +249,7 @@ fn each_page(
             ("failed", options.failed.then_some("true")),
             ("bad", options.bad.then_some("true")),
             ("since", since.as_deref()),
+            ("until", until.as_deref()),
             ("before", before.as_deref()),
             ("limit", Some(&PER_PAGE.min(left).to_string())),
         ]);
@@ -396,7 +401,8 @@ pub(super) fn toll_rows(vps: &Vps) -> Vec<(&'static str, String)> {
     // A host of 0.3.0 says nothing of all this.
     if *tolls != VpsTolls::default() && !vps.nics.is_empty() {
         let gap = tolls.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
-        rows.push(("toll fraud", gap.unwrap_or_else(|| "would be stopped".to_owned())));
+        let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
+        rows.push(("toll fraud", gap.unwrap_or_else(|| stopped.to_owned())));
     }
     if !tolls.stopped.is_empty() {
         let others = if tolls.stops_new { " and other new costly destinations" } else { "" };

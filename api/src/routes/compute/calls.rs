@@ -73,6 +73,7 @@ struct ListQuery {
     failed: bool,
     bad: bool,
     since: Option<String>,
+    until: Option<String>,
     before: Option<String>,
     limit: Option<usize>,
     format: Option<String>,
@@ -90,8 +91,15 @@ fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiErr
     }
 }
 
+fn micros(parameter: &str, typed: Option<String>) -> Result<Option<u64>, ApiError> {
+    let Some(typed) = typed else { return Ok(None) };
+    let advice = format!("{typed:?} is not a time; use one such as 2026-03-01T08:00:00Z");
+    let time = instant(&typed).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
+    Ok(Some(time.nanos() / 1_000))
+}
+
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let ListQuery { vps, system, account, number, failed, bad, since, before, limit, format } =
+    let ListQuery { vps, system, account, number, failed, bad, since, until, before, limit, format } =
         call.query()?;
     let (is_csv, usual, most) = match format.as_deref() {
         None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
@@ -104,23 +112,15 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     if !(1..=most).contains(&limit) {
         return Err(ApiError::invalid_parameter("limit", format!("{limit} is not from 1 to {most}")));
     }
-    let time = |typed: String| {
-        let advice = || {
-            ApiError::invalid_parameter(
-                "since",
-                format!("{typed:?} is not a time; use one such as 2026-03-01T08:00:00Z"),
-            )
-        };
-        instant(&typed).map(|at| at.nanos() / 1_000).ok_or_else(advice)
-    };
+    let after_until = micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
     let filter = CallFilter {
         call: None,
         account: text("account", account)?,
         number: text("number", number)?,
         failed,
         bad,
-        since_micros: since.map(time).transpose()?.unwrap_or(0),
-        before: text("before", before)?,
+        since_micros: micros("since", since)?.unwrap_or(0),
+        before: text("before", before)?.into_iter().chain(after_until).min(),
         limit: limit + 1,
     };
     let answer = ask(&mut call, Scope { vps, system }, CallQuestion::List(filter)).await?;

@@ -224,7 +224,8 @@ export const calls: Words['calls'] = {
   },
   dialling: {
     state: 'Schutz',
-    stopped: 'Eine Welle teurer Anrufe würde gestoppt.',
+    stopped:
+      'Eine Welle teurer Anrufe würde auf UDP-Trunks gestoppt, auf anderen nur mit einem Trunk-Hook im Gast.',
     gaps: {
       off: 'Eine Welle teurer Anrufe bliebe unbemerkt, weil die Regel account-fraud aus ist.',
       observed: 'Eine Welle teurer Anrufe würde nicht gestoppt, weil die Regel account-fraud nur beobachtet.',

@@ -226,7 +226,8 @@ export const calls = {
   },
   dialling: {
     state: 'Protection',
-    stopped: 'A burst of costly calls would be stopped.',
+    stopped:
+      'A burst of costly calls would be stopped on UDP trunks, and on others if the guest has a trunk hook.',
     gaps: {
       off: 'A burst of costly calls would not be noticed, since the rule account-fraud is off.',
       observed: 'A burst of costly calls would not be stopped, since the rule account-fraud only observes.',
