@@ -1,4 +1,4 @@
-//! Requests for a live move. docs/internals/machines.md has the order of events.
+//! Requests for a live move. docs/internals/engines.md has the order of events.
 
 use log_format::event::CpuModel;
 use log_format::ids::VpsId;

@@ -1,4 +1,4 @@
-//! The requests about shared pools. See docs/internals/ceph.md.
+//! The requests about shared pools. See docs/internals/fencing.md.
 
 use log_format::event::{CephPool, EngineKind};
 use log_format::ids::{PointId, VpsId};

@@ -1,5 +1,5 @@
 //! Gives a container what every runtime gives its guests: an identity, keys and variables once,
-//! and its name, name servers and time zone at each start. docs/internals/guests.md has the rules.
+//! and its name, name servers and time zone at each start. docs/internals/engines.md has the rules.
 
 mod config_files;
 mod first_boot;

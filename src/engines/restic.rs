@@ -1,6 +1,6 @@
 //! Keeps backups in a restic repository, through the program `restic` from version 0.14 on.
 //!
-//! Neither the address nor the repository's contents are trusted. docs/internals/sites.md gives
+//! Neither the address nor the repository's contents are trusted. docs/internals/transfers.md gives
 //! the reasons.
 
 mod backup;

@@ -1,5 +1,5 @@
 //! Events about sites: other clusters that keep recovery points of this one, or whose recovery
-//! points this one keeps. See docs/internals/sites.md.
+//! points this one keeps. See docs/internals/transfers.md.
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Direct alerts: those that the log cannot record, so that a host sends them by itself. This
 //! module decides when they begin and end, and which messages are due. See
-//! docs/internals/outbox.md.
+//! docs/internals/log.md.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

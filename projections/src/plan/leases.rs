@@ -1,5 +1,5 @@
 //! When a host renews its leases, and what it tells the cluster about them. It does no IO, and its
-//! times are those of the machine's boot clock. See docs/internals/leases.md.
+//! times are those of the machine's boot clock. See docs/internals/fencing.md.
 //!
 //! ```text
 //! rest ──> a majority confirms the state ──> the engine service applies a grant ──> rest

@@ -1,6 +1,6 @@
 //! The sequence judge: a seeded order of commands and faults in a source and its site, with the
 //! product's rules. A model of its own knows what people have asked for and what servers have
-//! written. See docs/internals/testing/sequences.md.
+//! written. See docs/internals/testing.md.
 //!
 //! ```text
 //!  seed ──> steps ──> World = source + site + repository ──> nine rules, after every half second

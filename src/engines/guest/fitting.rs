@@ -1,5 +1,5 @@
 //! Sets aside what the root of a machine has and a container cannot have, and lists each change.
-//! It can be repeated. docs/internals/moving-in.md has the reasons.
+//! It can be repeated. docs/internals/transfers.md has the reasons.
 
 mod adapted;
 mod cards;

@@ -1,4 +1,4 @@
-//! A server as one `.tar.zst`, which plain `tar` unpacks. docs/internals/archives.md has the form.
+//! A server as one `.tar.zst`, which plain `tar` unpacks. docs/internals/transfers.md has the form.
 //!
 //! The functions of images do the work on the files, so an archive gets all checks of an image.
 

@@ -1,4 +1,4 @@
-//! The passes in which a machine's root moves into a volume; see docs/internals/moving-in.md.
+//! The passes in which a machine's root moves into a volume; see docs/internals/transfers.md.
 //!
 //! A later pass is unpacked beside the root folder, and renamed into it only once it is whole.
 

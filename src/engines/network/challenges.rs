@@ -1,5 +1,5 @@
 //! Answers ACME's proofs by HTTP (RFC 8555, 8.3) on the wire, for the seconds of one order.
-//! docs/internals/certificates.md gives the reasons.
+//! docs/internals/networks.md gives the reasons.
 
 mod segments;
 

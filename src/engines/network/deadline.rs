@@ -1,6 +1,6 @@
 //! The deadline of a port: an eBPF classifier on its ingress and egress drops every frame from then
 //! on. The port's filters keep the program and its maps in the kernel, so both outlive the process
-//! that loaded them. docs/internals/ports.md gives the reasons.
+//! that loaded them. docs/internals/fencing.md gives the reasons.
 
 mod gates;
 

@@ -1,5 +1,5 @@
 //! What a server's ports get before the guest can send: a filter, a VLAN and a bandwidth limit.
-//! docs/internals/ports.md gives the reasons.
+//! docs/internals/networks.md gives the reasons.
 //!
 //! ```text
 //! server/port-up               the script that sets up a new port

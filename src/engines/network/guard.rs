@@ -1,5 +1,5 @@
 //! Keeps guests from the hosts, and from private networks under their host's address.
-//! docs/internals/reach.md gives the reasons.
+//! docs/internals/networks.md gives the reasons.
 
 mod rules;
 

@@ -1,5 +1,5 @@
 //! Brings the kernel's tunnels, routes and forwards in line with a [`Routing`].
-//! docs/internals/routing.md gives the reasons.
+//! docs/internals/networks.md gives the reasons.
 
 pub(crate) mod announced;
 mod encryption;

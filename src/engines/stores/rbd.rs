@@ -1,5 +1,5 @@
 //! A shared pool: each server has an image in Ceph, which holds a pool of `btrfs` or `qcow2` for
-//! that server alone. See docs/internals/ceph.md.
+//! that server alone. See docs/internals/fencing.md.
 
 mod adoption;
 mod ceph;

@@ -1,4 +1,4 @@
-//! Sends what the outbox holds: mails and the webhook's messages. See docs/internals/outbox.md.
+//! Sends what the outbox holds: mails and the webhook's messages. See docs/internals/log.md.
 
 pub(crate) mod direct;
 pub(crate) mod notifier;

@@ -1,5 +1,5 @@
 //! Secrets of users. The log has each one encrypted under a key of its own, and the hosts that may
-//! vote keep those keys beside the log. See docs/internals/secrets.md.
+//! vote keep those keys beside the log. See docs/internals/access.md.
 
 mod cipher;
 mod exchange;

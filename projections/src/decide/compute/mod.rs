@@ -1,5 +1,5 @@
 //! Virtual servers, the jobs that make, copy and move them, and the schedules that start such jobs.
-//! See docs/internals/jobs.md.
+//! See docs/internals/tasks.md.
 //!
 //! Each folder adds its methods to the one [`Compute`] of `state` and the one `Rules` of `rules`.
 //! `dispatch` stands above the folders, and their imports form no circle.

@@ -1,5 +1,5 @@
 //! Mail and webhook messages: their settings, what causes one, and the outbox in which it waits.
-//! See docs/internals/outbox.md.
+//! See docs/internals/log.md.
 
 mod addressees;
 mod alerts;

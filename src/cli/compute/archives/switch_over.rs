@@ -1,5 +1,5 @@
 //! `--switch-off`: the last pass, the trial of the server, and then either the end of the old
-//! machine or its return. docs/internals/moving-in.md says what each interruption leaves.
+//! machine or its return. docs/internals/transfers.md says what each interruption leaves.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits, and takes signals")]
 

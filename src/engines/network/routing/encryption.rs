@@ -1,5 +1,5 @@
 //! Keeps the host's WireGuard keys, and decides by which lane each tunnel sends. A tunnel takes a
-//! lane only after an answer through it. docs/internals/routing.md gives the reasons.
+//! lane only after an answer through it. docs/internals/networks.md gives the reasons.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -23,7 +23,7 @@ const TRIAL_BYTES: u64 = 4 << 20;
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB now
-/// and then skips the sync of a table, and would lose rows: see docs/internals/ceph.md.
+/// and then skips the sync of a table, and would lose rows: see docs/internals/fencing.md.
 const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 /// Where a btrfs has its magic number, which `mkfs` writes last.
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");

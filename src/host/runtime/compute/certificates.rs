@@ -1,5 +1,5 @@
 //! Certificates by ACME. The leader orders them, and each host gives them to its console and its
-//! servers. See docs/internals/certificates.md.
+//! servers. See docs/internals/networks.md.
 
 pub(crate) mod console;
 pub(crate) mod guests;

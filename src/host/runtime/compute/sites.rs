@@ -1,4 +1,4 @@
-//! The connections between a source and its site. docs/internals/sites.md has the protocol.
+//! The connections between a source and its site. docs/internals/transfers.md has the protocol.
 
 mod desk;
 mod invitation;

@@ -1,5 +1,5 @@
 //! The task `direct_alerts`: sends the alert that the log cannot record, `no-leader`, without the
-//! outbox. See docs/internals/outbox.md.
+//! outbox. See docs/internals/log.md.
 
 use std::sync::Arc;
 use std::time::Duration;

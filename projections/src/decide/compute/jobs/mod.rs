@@ -1,4 +1,4 @@
-//! How a job goes from step to step, and what follows from its end. See docs/internals/jobs.md.
+//! How a job goes from step to step, and what follows from its end. See docs/internals/tasks.md.
 
 pub(super) mod batches;
 mod endings;

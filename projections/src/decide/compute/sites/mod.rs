@@ -1,4 +1,5 @@
-//! Other clusters: paired sites, and servers that come from outside. See docs/internals/sites.md.
+//! Other clusters: paired sites, and servers that come from outside. See
+//! docs/internals/transfers.md.
 
 mod failback;
 pub(super) mod guards;

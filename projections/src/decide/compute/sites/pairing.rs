@@ -1,4 +1,4 @@
-//! The state of sites, and the rules that pair two clusters. See docs/internals/sites.md.
+//! The state of sites, and the rules that pair two clusters. See docs/internals/transfers.md.
 
 use std::time::Duration;
 

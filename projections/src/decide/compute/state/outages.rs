@@ -1,7 +1,7 @@
 //! One record for each outage of a server, and the sums of each month.
 //!
 //! The log shows when most outages begin: a host falls silent, or a task stops a server. Only the
-//! server's host sees that it answers again, and reports that. See `docs/internals/outages.md`.
+//! server's host sees that it answers again, and reports that. See `docs/internals/log.md`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

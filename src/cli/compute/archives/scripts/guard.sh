@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2046,SC2086,SC2154
 # Runs on an old machine during the switch, and has it serve again unless its server takes over.
-# docs/internals/moving-in.md draws the states. An order is a file in its folder.
+# docs/internals/transfers.md draws the states. An order is a file in its folder.
 #
 # It follows `neighbours.sh` and these variables:
 #   waves           the units to stop; each line is stopped before the next

@@ -1,5 +1,5 @@
 //! The rules for what reaches a guest, from `inbound.nft`, and those that note its visitors, from
-//! `visits.nft`. docs/internals/inbound.md gives the reasons.
+//! `visits.nft`. docs/internals/networks.md gives the reasons.
 
 use std::net::IpAddr;
 
