@@ -48,9 +48,13 @@ check:
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	python3 tests/advisories/check.py
 
-##* writes api/golden/openapi.json and the list of routes in docs/reference/api.md
+##* writes api/golden/openapi.json, and api.md and metrics.md in docs/reference
 openapi:
 	UPDATE_GOLDEN=1 scripts/cargo.sh test --locked -p api --lib -- openapi:: tests::reference::
+
+##* writes the generated parts of all pages in docs/reference
+reference: openapi
+	UPDATE_GOLDEN=1 scripts/cargo.sh test --locked -p palisade --bin palisade -- commands::reference::
 
 ## compares the dependencies with the stored security advisories
 advisories:

@@ -70,7 +70,7 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
         return [f"target {parts[3]}"]
     if file.startswith("docs/reference/"):
         # Their tests compare these pages with the code.
-        return ["package api" if file == "docs/reference/api.md" else "package palisade"]
+        return ["package api" if Path(file).stem in ("api", "metrics") else "package palisade"]
     around = [folder for folder in folders if file.startswith(folder)]
     return [f"package {folders[max(around, key=len)]}"] if around else []
 

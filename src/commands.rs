@@ -25,6 +25,8 @@ mod released;
 mod replay;
 mod serve;
 mod support;
+#[cfg(test)]
+mod taught;
 mod vocabulary;
 #[cfg(test)]
 mod walk;

@@ -39,7 +39,7 @@ pub(crate) fn show(app: &App) -> Response {
 /// The server's own counters.
 fn access(app: &App) -> String {
     let (mut to, sign_ins) = (Exposition::default(), app.sign_ins());
-    to.family(Kind::Counter, "palisade_sign_ins_total", "Attempts to sign in at this host.")
+    to.family(Kind::Counter, "palisade_sign_ins_total", "Attempts to sign in at this host, by outcome.")
         .labelled("outcome", "accepted", sign_ins.accepted)
         .labelled("outcome", "refused", sign_ins.refused);
     to.family(
@@ -136,14 +136,14 @@ fn escaped(value: &str) -> String {
 fn exposition(cluster: &ClusterView, measures: &Measures, (version, now): (&str, Timestamp)) -> String {
     use Kind::Gauge;
     let mut to = Exposition::default();
-    to.family(Gauge, "palisade_build_info", "The version that runs; always 1.")
+    to.family(Gauge, "palisade_build_info", "Always 1, with the version as a label.")
         .labelled("version", version, 1);
     to.family(Gauge, "process_start_time_seconds", "When the process started, in seconds since 1970.")
         .value(measures.started.nanos() / 1_000_000_000);
     if let Some(own) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
         host(&mut to, own);
     }
-    to.family(Gauge, "palisade_alerts", "Dangers noticed about any host; cluster status names them.")
+    to.family(Gauge, "palisade_alerts", "The number of host problems that cluster status lists.")
         .value(cluster.dangers().len());
     sensor(&mut to, measures);
     firewall(&mut to, measures);
@@ -161,7 +161,7 @@ fn host(to: &mut Exposition, own: &HostView) {
     let Some(HostStatus { sensor, .. }) = &own.status else { return };
     for (name, help, count) in [
         ("palisade_sensor_packets_total", "Packets that the sensor saw.", sensor.packets),
-        ("palisade_sensor_sip_messages_total", "SIP messages among them.", sensor.sip_messages),
+        ("palisade_sensor_sip_messages_total", "SIP messages that the sensor saw.", sensor.sip_messages),
         (
             "palisade_sensor_malformed_total",
             "Messages that looked like SIP and could not be read.",
@@ -188,7 +188,7 @@ fn sensor(to: &mut Exposition, measures: &Measures) {
     to.family(
         Gauge,
         "palisade_sensor_table_entries",
-        "Entries in the sensor's tables; bytes where the name says so.",
+        "Entries in the sensor's tables, by table; bytes where its name says so.",
     )
     .each("table", tables.iter().map(|table| (table.name.as_str(), table.held)));
     to.family(Gauge, "palisade_sensor_table_capacity", "Capacity of the sensor's tables.")
@@ -202,18 +202,22 @@ fn sensor(to: &mut Exposition, measures: &Measures) {
 fn firewall(to: &mut Exposition, measures: &Measures) {
     use Kind::{Counter, Gauge};
     let Measures { drops, sets, drift, .. } = measures;
-    to.family(Counter, "palisade_firewall_dropped_packets_total", "Packets dropped by the firewall's sets.")
-        .each("set", drops.iter().map(|drop| (drop.set, drop.packets)));
-    to.family(Counter, "palisade_firewall_dropped_bytes_total", "Bytes of these packets.")
+    to.family(
+        Counter,
+        "palisade_firewall_dropped_packets_total",
+        "Packets that the firewall dropped, by set.",
+    )
+    .each("set", drops.iter().map(|drop| (drop.set, drop.packets)));
+    to.family(Counter, "palisade_firewall_dropped_bytes_total", "Bytes that the firewall dropped, by set.")
         .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
     to.family(Gauge, "palisade_firewall_set_entries", "Entries in the firewall's sets of single addresses.")
         .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
-    to.family(Gauge, "palisade_firewall_set_capacity", "Capacity of these sets.")
+    to.family(Gauge, "palisade_firewall_set_capacity", "Capacity of the firewall's sets.")
         .each("set", sets.iter().map(|set| (set.name.as_str(), set.capacity)));
     to.family(
         Counter,
         "palisade_firewall_drift_total",
-        "Elements that differed between the kernel and the log.",
+        "Firewall entries that differed between the kernel and the log, by kind.",
     )
     .each(
         "kind",
@@ -248,13 +252,14 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     to.family(
         Gauge,
         "palisade_log_index",
-        "How far the log is committed, applied, and enforced by the kernel here.",
+        "The last log entry that is committed, applied or enforced here, by the label upto.",
     )
     .each(
         "upto",
         [("committed", cluster.commit), ("applied", cluster.applied), ("enforced", enforced)].into_iter(),
     );
-    to.family(Gauge, "palisade_term", "Raft's term.").value(cluster.term);
+    to.family(Gauge, "palisade_term", "The term of Raft, which grows with each election.")
+        .value(cluster.term);
     to.family(Gauge, "palisade_leader_known", "Whether this host knows a leader.")
         .value(u8::from(cluster.leader.is_some()));
     to.family(Gauge, "palisade_leader", "Whether this host is the leader.")
@@ -265,7 +270,7 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         Presence::Active => 1,
         Presence::Inactive | Presence::Unknown => 0,
     };
-    to.family(Gauge, "palisade_host_active", "Whether a host answers this one.")
+    to.family(Gauge, "palisade_host_active", "Whether a host answers this one, by host.")
         .each("host", cluster.hosts.iter().map(|host| (host.name.as_str(), answers(host))));
     let unheard = |host: &HostView| host.unknown_since.map_or(0, |since| now.since(since).as_secs());
     to.family(

@@ -142,58 +142,58 @@ pub struct SystemRules {
 /// The limits of the rules.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
-    /// Bad registrations of a source within an hour.
+    /// The failed authentications of a source that trigger `slow-guessing`.
     pub slow: Limit,
-    /// Bad registrations of a source within a day.
+    /// The failed authentications of a source that trigger `very-slow-guessing`.
     pub very_slow: Limit,
-    /// Users that a source asks for.
+    /// The different users that trigger `enumeration`.
     pub users: Limit,
-    /// Protected addresses that a source contacts.
+    /// The protected addresses that trigger `sweep` within a short time.
     pub victims: Limit,
-    /// Protected addresses that a source contacts within an hour.
+    /// The protected addresses that trigger `sweep` within a long time.
     pub victims_slow: Limit,
-    /// Different prefixes before one number.
+    /// The different prefixes before one number that trigger `prefix-walk`.
     pub prefixes: Limit,
-    /// Unreadable messages over UDP.
+    /// The unreadable messages over UDP that trigger `malformed`.
     pub malformed: Limit,
-    /// Unreadable messages over TCP.
+    /// The unreadable messages over TCP that trigger `malformed`.
     pub malformed_tcp: Limit,
-    /// Connections with another protocol.
+    /// The connections with another protocol that trigger `not-sip`.
     pub not_sip: Limit,
-    /// Points of single offences: 3 for an injection, 2 for a refused call to a foreign number.
+    /// The points that trigger `uri-injection` (3 for a request) and `toll-fraud` (2 for a call).
     pub points: Limit,
-    /// Requests without credentials.
+    /// The requests without credentials that `request-rate` allows.
     pub requests: Rate,
-    /// Requests without credentials of a source that has registered here.
+    /// The requests without credentials that `request-rate` allows a source that has registered.
     pub protected_requests: Rate,
-    /// TFTP requests for different phones or other files.
+    /// The requests for different phones or other files that `tftp` allows.
     pub tftp: Rate,
-    /// All TFTP requests.
+    /// The requests of any kind that `tftp` allows.
     pub tftp_all: Rate,
-    /// Phones whose TFTP files do not exist.
+    /// The phones without files that trigger `tftp`.
     pub tftp_phones: Limit,
-    /// TFTP files that lead to a block if the source's address is proven.
+    /// The files after which `tftp` blocks a proven address.
     pub tftp_proven: Limit,
-    /// DNS queries or answers of a network.
+    /// The queries or answers that `dns` allows a network.
     pub dns: Rate,
-    /// DNS queries of type ANY.
+    /// The queries of type ANY that `dns` allows a network.
     pub dns_any: Rate,
-    /// Sources that fail with the same account.
+    /// The sources that must fail with one account before `account-under-attack` applies.
     pub account_sources: Limit,
-    /// Bad registrations of an unknown source at such an account.
+    /// The failures of an unknown source with such an account that trigger the rule.
     pub account_tries: u32,
-    /// REGISTER requests with credentials that get no response.
+    /// The unanswered registrations with credentials that trigger `volume`.
     pub volume: Limit,
-    /// TLS sessions without data.
+    /// The TLS sessions without data that trigger `tls-sessions`.
     pub tls_sessions: Limit,
-    /// Unknown sources that fail at one telephone system before each of them gets fewer tries.
+    /// The unknown sources that must fail at one system before `distributed-guessing` applies.
     pub strangers: Limit,
-    /// New sources with unproven addresses that contact one telephone system.
+    /// The new sources with unproven addresses at one system that trigger `flood`.
     pub flood: Limit,
     /// Whether a source that asks the same few systems again, slowly, counts as monitoring and not
     /// as a scanner.
     pub spares_monitoring: bool,
-    /// Factor on the limits for wrong passwords, for a source with standing.
+    /// The factor by which a known source may exceed the limits for failed authentications.
     pub protected_factor: u32,
 }
 

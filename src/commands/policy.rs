@@ -1,5 +1,5 @@
 //! Policy files: settings and limits to try with `palisade capture` and `palisade backtest`. Every
-//! key is optional.
+//! key is optional. The comments of the keys become a table of docs/reference/settings.md.
 
 use std::fmt::Display;
 use std::net::IpAddr;
@@ -18,22 +18,39 @@ use serde::Deserialize;
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
 struct PolicyFile {
+    /// The preset that the other keys change: `"standard"` or `"sipprot-compat"`.
     preset: Option<Preset>,
+    /// The ports with SIP over UDP and TCP. Only `capture` uses it.
     sip_ports: Option<Vec<PortText>>,
+    /// The ports with SIP over TCP only. Only `capture` uses it.
     sip_tcp_ports: Option<Vec<PortText>>,
+    /// The ports with SIP over WebSocket. Only `capture` uses it.
     websocket_ports: Option<Vec<PortText>>,
+    /// The ports with SIP over TLS. Only `capture` uses it.
     tls_ports: Option<Vec<PortText>>,
+    /// The same as the cluster's setting.
     bad_registrations_per_minute: Option<u32>,
+    /// The same as the cluster's setting.
     blocked_user_agents: Option<Vec<String>>,
+    /// The length of every block, as one number.
     block_seconds: Option<u64>,
+    /// The same as the cluster's setting. Only `backtest` uses it.
     block_threshold: Option<u32>,
+    /// The length of a soft block. Only `capture` uses it.
     soft_block_seconds: Option<u64>,
+    /// Addresses that are never charged with an attack. Only `capture` uses it.
     never: Vec<IpAddr>,
+    /// Networks whose attacks are reported and never blocked. Only `capture` uses it.
     allowed: Vec<IpNet>,
+    /// Networks in which no address is in use. Only `capture` uses it.
     decoys: Vec<IpNet>,
+    /// User names that no phone has. Only `capture` uses it.
     canary_users: Vec<String>,
+    /// The networks of your own telephone systems. Only `capture` uses it.
     protected: Vec<IpNet>,
+    /// A table with a mode for each rule that you name.
     rules: toml::Table,
+    /// A table with the thresholds of the rules. Only `capture` uses it.
     limits: LimitsFile,
 }
 

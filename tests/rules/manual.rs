@@ -1,4 +1,4 @@
-//! Checks the manual's links and length, and that the messages it quotes are in the source.
+//! Checks the manual's links and length, and that it leaves versions to the changelog.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the project")]
@@ -10,8 +10,10 @@ use std::path::{Path, PathBuf};
 use super::files::files;
 use super::tidy::workspace_root;
 
-/// The manual for users stays below so many words, as `wc -w` counts them.
-const MANUAL_WORDS: usize = 50_000;
+/// The most task pages: all of `docs` except the reference and the internals.
+const MAX_TASK_PAGES: usize = 30;
+/// The most words of all task pages together, as `wc -w` counts them.
+const MAX_TASK_WORDS: usize = 28_000;
 
 /// The lines of a page outside of code blocks, where headings and links count.
 fn prose(text: &str) -> impl Iterator<Item = &str> {
@@ -101,43 +103,47 @@ fn every_page_of_the_manual_is_linked() {
     assert!(lost.is_empty(), "no page links to {lost:?}");
 }
 
+fn task_pages() -> BTreeMap<PathBuf, String> {
+    let docs = workspace_root().join("docs");
+    let mut pages = pages(&docs);
+    for folder in ["internals", "reference"] {
+        pages.retain(|page, _| !page.starts_with(docs.join(folder)));
+    }
+    pages
+}
+
 #[test]
 fn the_manual_for_users_is_short() {
-    let docs = workspace_root().join("docs");
-    let is_for_users =
-        |page: &Path| !["internals", "reference"].iter().any(|folder| page.starts_with(docs.join(folder)));
-    let texts = pages(&docs).into_iter().filter(|(page, _)| is_for_users(page));
-    let words: usize = texts.map(|(_, text)| text.split_whitespace().count()).sum();
-    assert!((1..MANUAL_WORDS).contains(&words), "the manual for users has {words} words");
+    let pages = task_pages();
+    let words: usize = pages.values().map(|text| text.split_whitespace().count()).sum();
+    assert!((1..=MAX_TASK_PAGES).contains(&pages.len()), "the manual has {} task pages", pages.len());
+    assert!(words <= MAX_TASK_WORDS, "the task pages have {words} words");
 }
 
-/// The code spans in the first column of a page's tables, split at the parts that vary.
-fn messages(text: &str) -> impl Iterator<Item = &str> {
-    let cells = prose(text).filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
-    let quoted = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
-    quoted.flat_map(|message| message.split('…')).map(str::trim).filter(|part| !part.is_empty())
+/// The sentences of a page that name one of these versions.
+fn sentences_with_versions<'a>(text: &'a str, versions: &[&str]) -> Vec<&'a str> {
+    let names_version = |sentence: &&str| {
+        let mut numbers = sentence.split(|character: char| !character.is_ascii_digit() && character != '.');
+        numbers.any(|number| versions.contains(&number.trim_matches('.')))
+    };
+    let paragraphs = text.split("\n\n");
+    let sentences = paragraphs.flat_map(|paragraph| paragraph.split(". ")).flat_map(|part| part.split(".\n"));
+    sentences.filter(names_version).collect()
 }
 
 #[test]
-fn messages_in_troubleshooting_are_in_the_source() {
-    let root = workspace_root();
-    let mut paths = Vec::new();
-    for folder in ["src", "api/src", "consensus/src", "log-format/src", "projections/src", "sensors/src"] {
-        files(&root.join(folder), &["rs"], &mut paths);
+fn task_pages_leave_versions_to_the_changelog() {
+    let changelog = fs::read_to_string(workspace_root().join("CHANGELOG.md")).expect("read the changelog");
+    let headings = changelog.lines().filter_map(|line| line.strip_prefix("## "));
+    let first_words = headings.filter_map(|heading| heading.split([',', ' ']).next());
+    let versions = Vec::from_iter(first_words.filter(|word| word.contains('.')));
+    assert!(versions.contains(&env!("CARGO_PKG_VERSION")), "the changelog has only {versions:?}");
+    for (page, text) in task_pages() {
+        // One sentence says from which version a cluster can be upgraded.
+        let allowed = usize::from(page.ends_with("upgrade.md"));
+        let sentences = sentences_with_versions(&text, &versions);
+        assert!(sentences.len() <= allowed, "{} names a version: {sentences:?}", page.display());
     }
-    // The source wraps long messages, so its lines are joined.
-    let mut source = String::new();
-    for path in paths {
-        let text = fs::read_to_string(path).expect("read a source file");
-        for line in text.lines() {
-            let line = line.trim();
-            source.push_str(line.strip_suffix('\\').unwrap_or(line));
-        }
-    }
-    let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("read the page");
-    let unknown: Vec<_> = messages(&page).filter(|message| !source.contains(message)).collect();
-    assert!(20 < messages(&page).count(), "the page has no messages");
-    assert!(unknown.is_empty(), "not in the source: {unknown:?}");
 }
 
 #[test]
@@ -154,8 +160,9 @@ fn the_threat_table_names_files_and_tests_that_exist() {
 }
 
 #[test]
-fn headings_links_and_messages_are_recognised() {
+fn headings_links_and_versions_are_recognised() {
     assert_eq!(anchor("## Who's `exempt`, and why?"), "whos-exempt-and-why");
     assert_eq!(links("see [a](b.md#c)\n```\n[d](e)\n```\n[f](https://g)"), ["b.md#c"]);
-    assert_eq!(messages("| `a … b` (`c`) | `d` |").collect::<Vec<_>>(), ["a", "b", "c"]);
+    let text = "Use 10.0.1.0. It is new in 0.1.0.\nDone.";
+    assert_eq!(sentences_with_versions(text, &["0.1.0"]), ["It is new in 0.1.0"]);
 }

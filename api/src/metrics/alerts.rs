@@ -10,7 +10,7 @@ pub(super) fn exposition(app: &App) -> String {
     let (reads, mut to) = (&app.ports.reads, Exposition::default());
     let (cluster, tasks, now) = (reads.cluster(), reads.tasks(), reads.now());
     let views = reads.views();
-    to.family(Kind::Gauge, "palisade_alert", "An open alert of the cluster; always 1.");
+    to.family(Kind::Gauge, "palisade_alert", "Always 1 for each open alert of the cluster.");
     for alert in alerts::open(&views, &cluster, &TaskView::failing(&tasks), now) {
         let [id, kind, subject] = [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
         let (severity, silenced) =

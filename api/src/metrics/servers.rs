@@ -48,20 +48,22 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_failed_calls_ratio", "The share of the last 15 minutes' calls that failed.", |of| {
         Some(f64::from(of.service()?.failed_percent?) / 100.0)
     }),
-    ("palisade_vps_failing_accounts", "Its accounts that cannot register.", |of| {
+    ("palisade_vps_failing_accounts", "A server's accounts that cannot register.", |of| {
         Some(of.service()?.failing_accounts.into())
     }),
-    ("palisade_vps_recent_calls", "Its calls that ended in the last hour.", |of| {
+    ("palisade_vps_recent_calls", "A server's calls that ended in the last hour.", |of| {
         Some(of.service()?.recent_calls.as_ref()?.calls.into())
     }),
-    ("palisade_vps_recent_bad_calls", "Those of them that sounded bad.", |of| {
+    ("palisade_vps_recent_bad_calls", "A server's calls of the last hour that sounded bad.", |of| {
         Some(of.service()?.recent_calls.as_ref()?.bad.into())
     }),
-    ("palisade_vps_mos", "Their mean estimated MOS.", |of| of.service()?.recent_calls.as_ref()?.mos),
-    ("palisade_vps_blocked_addresses", "The blocked addresses from which its phones work.", |of| {
+    ("palisade_vps_mos", "The mean estimated MOS of the last hour's calls.", |of| {
+        of.service()?.recent_calls.as_ref()?.mos
+    }),
+    ("palisade_vps_blocked_addresses", "Blocked addresses from which a server's phones work.", |of| {
         of.service()?.blocked_addresses.map(f64::from)
     }),
-    ("palisade_vps_unregistered_trunks", "Its trunks that are refused or get no answer.", |of| {
+    ("palisade_vps_unregistered_trunks", "A server's trunks that are refused or get no answer.", |of| {
         let trunks = &of.service()?.trunks;
         (!trunks.is_empty())
             .then(|| trunks.iter().filter(|trunk| trunk.state != TrunkState::Registered).count() as f64)
@@ -70,7 +72,7 @@ const GAUGES: &[Gauge] = &[
         let health = of.health.filter(|health| health.condition.is_some())?;
         Some(health.endings.as_ref().map_or(0, |endings| endings.count).into())
     }),
-    ("palisade_vps_cpu_ratio", "Its use of processors in the last minute; 1 is one processor.", |of| {
+    ("palisade_vps_cpu_ratio", "A server's CPU use in the last minute; 1 is one processor.", |of| {
         of.figures?.cpu_percent.map(ratio)
     }),
     ("palisade_vps_memory_bytes", "The memory that a server uses.", |of| {
@@ -86,10 +88,10 @@ const GAUGES: &[Gauge] = &[
     ("palisade_vps_sent_bytes_per_second", "The traffic from a server in the last minute.", |of| {
         Some(of.figures?.sent_bits_per_second? as f64 / 8.0)
     }),
-    ("palisade_vps_copy_age_seconds", "The age of a server's newest copy on another host.", |of| {
+    ("palisade_vps_copy_age_seconds", "The age of a server's newest recovery point.", |of| {
         Some(of.copy_age? as f64)
     }),
-    ("palisade_vps_copy_late", "Whether that copy is older than its job allows.", |of| {
+    ("palisade_vps_copy_late", "Whether the newest recovery point is older than its job allows.", |of| {
         of.is_copy_late.map(f64::from)
     }),
     ("palisade_vps_month_down_seconds", "The time of a server's unplanned outages in this month.", |of| {
@@ -97,7 +99,7 @@ const GAUGES: &[Gauge] = &[
     }),
     (
         "palisade_vps_month_availability_ratio",
-        "The share of this month in which it served while it was meant to.",
+        "The share of this month in which a server answered while it was meant to.",
         |of| of.month.0.availability(of.month.1),
     ),
     ("palisade_vps_backup_age_seconds", "The age of a server's newest backup.", |of| {
@@ -130,7 +132,7 @@ pub(super) fn exposition(app: &App) -> String {
             is_copy_late: copy.map(|copy| copy.late),
         }
     }));
-    to.family(Kind::Gauge, "palisade_vps_state", "The state of a server of this host; always 1.");
+    to.family(Kind::Gauge, "palisade_vps_state", "Always 1, with a server's state as a label.");
     for Server { labels, state, .. } in &own {
         to.line(format_args!(r#"palisade_vps_state{{{labels},state="{state}"}} 1"#));
     }
@@ -148,11 +150,17 @@ pub(super) fn exposition(app: &App) -> String {
 fn peers(to: &mut Exposition, servers: &[Server<'_>]) {
     type PeerGauge = (&'static str, &'static str, fn(&QualityPoint) -> Option<f64>);
     let gauges: [PeerGauge; 3] = [
-        ("palisade_vps_peer_recent_calls", "The calls of an office or a trunk in the last hour.", |of| {
-            Some(of.calls.into())
-        }),
-        ("palisade_vps_peer_recent_bad_calls", "Those of them that it has spoilt.", |of| Some(of.bad.into())),
-        ("palisade_vps_peer_mos", "The mean estimated MOS of its audio.", |of| of.mos),
+        (
+            "palisade_vps_peer_recent_calls",
+            "The last hour's calls by side and address, for the worst 99 offices and trunks.",
+            |of| Some(of.calls.into()),
+        ),
+        (
+            "palisade_vps_peer_recent_bad_calls",
+            "The last hour's calls that sounded bad because of that office or trunk.",
+            |of| Some(of.bad.into()),
+        ),
+        ("palisade_vps_peer_mos", "The mean estimated MOS of an office or a trunk.", |of| of.mos),
     ];
     for (name, help, value_of) in gauges {
         to.family(Kind::Gauge, name, help);
@@ -175,13 +183,13 @@ fn machine(to: &mut Exposition, load: &HostLoad) {
         ("palisade_host_processors", "The processors of this host.", load.processors.map(f64::from)),
         (
             "palisade_host_cpu_ratio",
-            "Their use in the last minute; 1 is all of them.",
+            "This host's CPU use in the last minute; 1 is all processors.",
             load.cpu_percent.map(ratio),
         ),
         ("palisade_host_memory_bytes", "The memory of this host.", bytes(load.memory_bytes)),
         (
             "palisade_host_memory_used_bytes",
-            "Its memory that is not available to new programs.",
+            "This host's memory that is not available to new programs.",
             bytes(load.memory_used_bytes),
         ),
     ] {
@@ -190,7 +198,7 @@ fn machine(to: &mut Exposition, load: &HostLoad) {
             series.value(value);
         }
     }
-    to.family(Kind::Gauge, "palisade_host_load_average", "The load average of this host.")
+    to.family(Kind::Gauge, "palisade_host_load_average", "This host's load average, by the label over.")
         .each("over", ["1m", "5m", "15m"].into_iter().zip(load.load_average.into_iter().flatten()));
 }
 

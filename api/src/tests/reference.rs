@@ -1,29 +1,61 @@
-//! `docs/reference/api.md` lists the routes of `golden/openapi.json`.
+//! Generates `api.md` and `metrics.md` of `docs/reference`, and fails if one is old.
 //!
-//! `make openapi` writes the list again.
+//! `make reference` writes them.
 
 #![expect(clippy::disallowed_methods, reason = "a page is updated on request, from the environment")]
 
+use log_format::event::Capacity;
+use projections::decide::Report;
 use serde_json::Value;
 
+use super::compute::{report, set_up};
 use super::contract::operations;
+use super::host::Host;
 use crate::openapi::document;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/api.md");
-/// The list begins behind the comment that ends with this.
-const MARK: &str = "make openapi -->\n";
+const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference");
+/// The generated part of a page follows the comment that ends with this.
+const MARK: &str = "make reference -->\n";
 /// Most reads take these parameters, so the page explains them once.
 const OF_READS: [&str; 3] = ["MinIndex", "Consistency", "At"];
 
 #[test]
 fn the_page_lists_every_route() {
-    let page = std::fs::read_to_string(PAGE).unwrap();
-    let (introduction, listed) = page.split_once(MARK).unwrap();
-    let routes = routes(&document());
+    check_page("api.md", &routes(&document()));
+}
+
+#[tokio::test]
+async fn the_page_lists_every_metric() {
+    let host = Host::with_partitions().await;
+    set_up(&host).await;
+    // A host has the metrics of pools only after it has reported its capacity.
+    report(&host, Report::Capacity(Capacity { memory_bytes: 1 << 34, processors: 4, ..Capacity::default() }));
+    let exposition = host.local().get("/metrics").await.body;
+    assert!(exposition.contains("# HELP palisade_pool_size_bytes "), "{exposition}");
+    check_page("metrics.md", &metrics(&exposition));
+}
+
+/// Compares the generated part of a page, or writes it if `UPDATE_GOLDEN` is set.
+fn check_page(name: &str, generated: &str) {
+    let path = format!("{PAGES}/{name}");
+    let page = std::fs::read_to_string(&path).unwrap();
+    let (introduction, written) = page.split_once(MARK).unwrap();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        return std::fs::write(PAGE, format!("{introduction}{MARK}{routes}")).unwrap();
+        return std::fs::write(path, format!("{introduction}{MARK}{generated}")).unwrap();
     }
-    assert!(listed == routes, "docs/reference/api.md is old: make openapi");
+    assert!(written == generated, "docs/reference/{name} is old: make reference");
+}
+
+/// A table of the `HELP` and `TYPE` lines, which come in pairs.
+fn metrics(exposition: &str) -> String {
+    let helps = exposition.lines().filter_map(|line| line.strip_prefix("# HELP ")?.split_once(' '));
+    let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
+    let mut rows = Vec::new();
+    for ((name, help), (_, kind)) in helps.zip(types) {
+        rows.push(format!("| `{name}` | {kind} | {help} |\n"));
+    }
+    rows.sort();
+    format!("\n| metric | type | meaning |\n|---|---|---|\n{}", rows.concat())
 }
 
 fn routes(document: &Value) -> String {

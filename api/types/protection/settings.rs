@@ -34,51 +34,57 @@ words! {
 }
 
 // The schema also describes `PutFirewallSettings`, so it requires only what a change must have.
-/// The firewall's settings. An answer has all members.
+/// The firewall's settings. An answer has all members. A change keeps the optional members that it
+/// leaves out, and the modes of the rules that it does not name.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(extend("required" = REQUIRED)))]
 #[serde(default)]
 pub struct FirewallSettings {
-    /// The ports on which SIP is expected.
+    /// The ports with SIP over UDP and TCP.
     #[cfg_attr(feature = "schemas", schemars(length(min = 1, max = 64)))]
     pub sip_ports: Vec<Ports>,
-    /// How many trigger the rule.
+    /// The number of failed authentications within a minute that triggers the rule
+    /// `bad-registrations`.
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 1_000)))]
     pub bad_registrations_per_minute: u32,
-    /// Seconds of the first, second, third… dynamic block; the last value repeats.
+    /// The length in seconds of an address's first block, its second, and so on. The last value
+    /// applies to all further blocks.
     #[cfg_attr(
         feature = "schemas",
         schemars(length(min = 1, max = 16), inner(range(min = 60, max = 31_536_000)))
     )]
     pub block_seconds: Vec<u64>,
-    /// Dynamic blocks after which the next is permanent; 0: never.
+    /// The number of blocks within 30 days after which the next one is permanent. With 0, none is.
     #[cfg_attr(feature = "schemas", schemars(range(max = 32)))]
     pub block_threshold: u32,
-    /// Whole words at the start of the header; case matters.
+    /// The User-Agents of attack tools. They are compared by whole words at the start of the
+    /// header, and case matters.
     #[cfg_attr(feature = "schemas", schemars(length(max = 128), inner(length(max = 256))))]
     pub blocked_user_agents: Vec<String>,
-    /// block drops blocked addresses; watch only shows them.
+    /// With `block`, the hosts drop blocked addresses. With `watch`, they detect and show
+    /// everything, and drop nothing.
     pub mode: EnforcementMode,
-    /// What a block closes: signalling (SIP, provisioning and DNS ports), so that calls of others
-    /// behind the same address go on, or everything. Unchanged if absent.
+    /// The ports that a block closes. `signalling` closes those of SIP, DNS, TFTP and HTTP, so that
+    /// calls from a shared address go on. With `servers`, a proven or manual block also closes all
+    /// other ports of the cluster's servers. `everything` closes all ports.
     pub block_scope: BlockScope,
     pub geo: GeoProtection,
-    /// How many feeds must list an address before it is blocked. Unchanged if absent.
+    /// The number of feeds that must list an address before it is blocked.
     #[cfg_attr(feature = "schemas", schemars(range(min = 1, max = 16)))]
     pub feed_quorum: u32,
-    /// The URL that gets a POST for each incident; empty: none. Only its scheme and host are shown,
-    /// and `/***` for the rest, which is sealed. Unchanged if absent, or sent as it is shown.
+    /// The URL that gets a POST request for each incident, or empty for none. Only its scheme and
+    /// host are shown, with `/***` for the rest. Sending it back in that form changes nothing.
     #[cfg_attr(feature = "schemas", schemars(length(max = 256)))]
     pub webhook: String,
-    /// The mode of each rule, by its name: off detects nothing, observe only notes attacks, enforce
-    /// blocks them. Absent rules keep their mode.
+    /// The mode of each rule, by its name. With `off` the rule does not run, with `observe` it only
+    /// reports attacks, and with `enforce` it blocks them.
     #[cfg_attr(feature = "schemas", schemars(schema_with = "rule_modes"))]
     pub rules: BTreeMap<String, RuleMode>,
-    /// The preset that equals these settings. Ignored in a change.
+    /// The preset that equals these settings, if there is one. It is ignored in a change.
     pub preset: Option<Preset>,
-    /// Whether a person has changed or confirmed the settings. Ignored in a change.
+    /// Whether a person has changed or confirmed the settings. It is ignored in a change.
     pub chosen: bool,
-    /// Grows by one with every change; also the ETag.
+    /// The number of changes so far, which is also the ETag.
     pub version: u64,
 }
 
@@ -111,8 +117,9 @@ pub struct Ports {
     pub last: u16,
 }
 
-/// Blocked or allowed countries. Unchanged if absent. Addresses of unknown countries, allowlisted
-/// ones, and those that registered within a day are never blocked by country.
+/// The countries that are blocked, or the only ones that are allowed. Addresses of unknown
+/// countries, allowlisted ones, and those that registered within a day are never blocked by
+/// country.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(extend("required" = ["enabled", "policy", "countries"])))]
 #[serde(default)]

@@ -188,56 +188,82 @@ named! {
 }
 
 named! {
-    /// A detection rule.
+    /// A detection rule. The comments say what triggers each with the default limits, and become a
+    /// table of docs/reference/settings.md.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Rule {
-        /// Too many rejected registrations within a minute.
+        /// A source fails to authenticate 10 times within a minute, in any kind of request. The
+        /// setting `bad_registrations_per_minute` changes the number.
         BadRegistrations = "bad-registrations",
-        /// A user agent on the list of blocked ones.
+        /// One request has a User-Agent that is in `blocked_user_agents`. `sipsak` may send one
+        /// OPTIONS a second.
         BlockedUserAgent = "blocked-user-agent",
-        /// Too many rejected registrations within an hour, without a success.
+        /// A source fails to authenticate 30 times within an hour, or with 15 different accounts.
         SlowGuessing = "slow-guessing",
-        /// Too many rejected registrations within a day.
+        /// A source fails to authenticate 60 times within a day, unless all failures are of one
+        /// account that is in use.
         VerySlowGuessing = "very-slow-guessing",
-        /// Requests for too many different users within a minute.
+        /// A source asks within a minute for 8 users that do not exist, or gives up on 8 users when
+        /// it is asked for a password. It may ask for up to 16 if it also asks for users that
+        /// exist, or looks like a gateway.
         Enumeration = "enumeration",
-        /// The same requests to several protected addresses.
+        /// A source probes 3 protected addresses within a minute, or 5 within an hour, and is known
+        /// at none of them. Monitoring that repeats its checks is spared.
         Sweep = "sweep",
-        /// A packet to an unused address or user.
+        /// One packet goes to an address in `sensor.decoys`, or asks for a user in
+        /// `sensor.canary_users`.
         Decoy = "decoy",
-        /// A message format that only an attack tool writes, whatever its User-Agent.
+        /// One request has a form that only a known attack tool writes, whatever its User-Agent
+        /// says.
         ToolFingerprint = "tool-fingerprint",
-        /// The same number dialled with several prefixes.
+        /// A source dials one number with 3 different prefixes within an hour.
         PrefixWalk = "prefix-walk",
-        /// Too many unreadable messages.
+        /// A source sends 25 unreadable messages within 30 seconds, or 5 over a connection.
         Malformed = "malformed",
-        /// Too many requests without credentials.
+        /// A source sends more than 5 requests a second without credentials, after its first 100. A
+        /// known source may send 50 a second, after 1,000. A proven address gets a soft block, and
+        /// an unproven one is only reported.
         RequestRate = "request-rate",
-        /// Data other than SIP on connections to a SIP port.
+        /// A source speaks another protocol on 3 connections to a SIP port within a minute.
         NotSip = "not-sip",
-        /// Too many files requested over TFTP.
+        /// A source asks for the files of more than 10 phones a minute, or for 60 files at once,
+        /// and is then rate-limited. A proven address is blocked after 20 phones without files, or
+        /// 20 files that belong to no phone.
         Tftp = "tftp",
-        /// Too many answers requested over DNS.
+        /// A /28 (in IPv6 a /56) sends more than 20 queries a second after its first 100, or more
+        /// than one of type ANY a second after its first 10. It is rate-limited, and never blocked.
         Dns = "dns",
-        /// One of the sources that attack the same account.
+        /// An unknown source fails 5 times within a minute with an account with which 5 other
+        /// sources have failed within a day. Only a proven address is blocked.
         AccountUnderAttack = "account-under-attack",
-        /// Many registrations with credentials that the victim does not answer.
+        /// A source sends 20 registrations within a minute that get no answer, each at least the
+        /// third in a row for its account.
         Volume = "volume",
-        /// Many short TLS sessions.
+        /// A source opens 10 empty TLS sessions within a minute. Load balancers check servers in
+        /// this way too.
         TlsSessions = "tls-sessions",
-        /// A caller that challenges the victim to obtain its password hash.
+        /// A caller answers a telephone system's BYE with a challenge, to get the hash of its
+        /// password, although the system has no account there. Only a proven address is blocked.
         DigestLeak = "digest-leak",
-        /// SQL or shell code in the user part of an address.
+        /// A source sends 4 requests within a minute with SQL or shell code in a user name.
         UriInjection = "uri-injection",
-        /// A call from an unknown caller to an international number.
+        /// An unknown source makes 5 refused calls to international numbers within a minute, unless
+        /// it looks like a new trunk.
         TollFraud = "toll-fraud",
-        /// Rejected registrations at one telephone system from many sources, a few from each.
+        /// Within an hour, 10 unknown sources fail at one telephone system and that is three times
+        /// the usual number, or 4 sources of one /24 do. From then on, a proven address is blocked
+        /// at its second failure, or at its fifth if the account is in use.
         DistributedGuessing = "distributed-guessing",
-        /// More requests from unproven sources than one telephone system can have honest callers.
+        /// Within 10 seconds, 100 new sources with unproven addresses contact one telephone system.
+        /// All unknown sources together may then send it 20 SIP packets a second. No address is
+        /// blocked.
         Flood = "flood",
-        /// Answers to requests that the protected system never sent.
+        /// DNS answers arrive that the receiver did not ask for. They are reported, and no address
+        /// is blocked.
         Reflection = "reflection",
-        /// An account's burst of accepted calls to countries that it never called before.
+        /// A telephone system makes unusually many international or premium-rate calls. In the mode
+        /// `stop-new`, which only this rule has, calls to new costly destinations are stopped. With
+        /// `enforce`, all such calls are stopped. No address is blocked.
         AccountFraud = "account-fraud",
     }
 }

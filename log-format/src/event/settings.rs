@@ -211,6 +211,11 @@ named! {
     }
 }
 
+impl BlockScope {
+    /// The scope that the leader gives a cluster in which no person has chosen one.
+    pub const SAFE: Self = Self::Servers;
+}
+
 /// The countries that may connect. Addresses without a known country always may.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GeoProtection {

@@ -66,7 +66,7 @@ pub use servers::test_calls::{
 };
 pub use servers::tolls::TollGap;
 pub use sites::guards::dropped_settings;
-pub use sites::pairing::INVITATION_LASTS;
+pub use sites::pairing::{DEFAULT_KEEP_DAYS, INVITATION_LASTS};
 pub use sites::points::{MAX_OFFERS, quota_in_words};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::batches::Batch;
@@ -89,4 +89,4 @@ pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
 pub use state::terms::Limits;
 pub use state::usage::{Customer, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
-pub use values::{CYCLES, DEFAULT_GRACE, MAX_GRACE};
+pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

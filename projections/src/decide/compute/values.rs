@@ -10,7 +10,7 @@ pub const DEFAULT_GRACE: u32 = 60;
 /// The longest grace period for a shutdown, in seconds.
 pub const MAX_GRACE: u32 = 600;
 /// The default memory of a server, in bytes.
-pub(super) const DEFAULT_MEMORY: u64 = 512 << 20;
+pub const DEFAULT_MEMORY: u64 = 512 << 20;
 /// The least and the most memory of a server, in bytes. No init starts with less; no host has more.
 const MEMORY_BYTES_RANGE: (u64, u64) = (16 << 20, 16 << 40);
 /// The maximum length of a name, in bytes.

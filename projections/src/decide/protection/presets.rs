@@ -9,9 +9,10 @@ use super::settings::Settings;
 pub enum Preset {
     /// The settings of a new cluster.
     Standard,
-    /// The behaviour of sipPROT: ten bad registrations a minute, flat blocks of an hour, the fourth
-    /// one permanent, three blocked user agents. Its own rules are enforced; the others are
-    /// observed, so that their attacks stay visible.
+    /// The behaviour of sipPROT. Every block lasts an hour, and the fourth is permanent. Only
+    /// `bad-registrations`, `blocked-user-agent`, `tftp` and `dns` are enforced, `account-fraud`
+    /// has its default mode, and all other rules observe. One forged packet can then close the SIP
+    /// ports for an address.
     SipprotCompat,
 }
 

@@ -58,7 +58,7 @@ impl Rules<'_> {
             events.push(DefaultsSet { defaults: Defaults::SAFE }.into());
         }
         if self.model.awaits_block_scope() {
-            let changes = vec![SettingChange::BlockScope(BlockScope::Servers)];
+            let changes = vec![SettingChange::BlockScope(BlockScope::SAFE)];
             events.push(SettingsChanged { by: Actor::System, changes }.into());
         }
         if events.is_empty() {

@@ -24,7 +24,8 @@ pub const INVITATION_LASTS: Duration = Duration::from_secs(86_400);
 const MAX_SITES: usize = 64;
 /// The most networks of one source that are mapped.
 const MAX_MAPPED_NETWORKS: usize = 256;
-const DEFAULT_KEEP_DAYS: u16 = 7;
+/// The days for which a new site keeps the first recovery point of each day.
+pub const DEFAULT_KEEP_DAYS: u16 = 7;
 const MAX_KEEP_DAYS: u32 = 365;
 
 impl Compute {

@@ -1,0 +1,173 @@
+//! `defaults.md`: the defaults that a user decides on. Each value comes from the product.
+
+use log_format::event::{
+    BlockScope, CallRetention, DEFAULT_PROCESSES, Defaults, Notifications, Resource, Retention, Rule,
+    RuleMode, Text,
+};
+use log_format::time::seconds_in_words;
+use projections::decide::{
+    Compute, DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS, DEFAULT_GRACE, DEFAULT_KEEP_DAYS, DEFAULT_MEMORY,
+    DEFAULT_POINTS_KEPT, Settings, amount_in_words, default_quota,
+};
+
+use super::{check_page, configuration, table_head};
+
+#[test]
+fn the_page_has_the_defaults_of_the_product() {
+    let mut table = Table { text: table_head(&["area", "what", "default", "change it with"]), area: "" };
+    firewall(&mut table);
+    failover(&mut table);
+    backups(&mut table);
+    servers(&mut table);
+    quotas(&mut table);
+    records(&mut table);
+    mail(&mut table);
+    check_page("defaults.md", &table.text);
+}
+
+struct Table {
+    text: String,
+    /// The area of the rows that follow.
+    area: &'static str,
+}
+
+impl Table {
+    /// A default that a command changes.
+    fn command(&mut self, what: &str, default: impl ToString, command: &str) {
+        self.row(what, &default.to_string(), &format!("`palisade {command}`"));
+    }
+
+    /// A default that a key of each host's configuration changes.
+    fn key(&mut self, what: &str, default: impl ToString, key: &str) {
+        self.row(what, &default.to_string(), &format!("`{key}` in `palisade.toml`"));
+    }
+
+    fn row(&mut self, what: &str, default: &str, change: &str) {
+        self.text.push_str(&format!("| {} | {what} | {default} | {change} |\n", self.area));
+    }
+}
+
+fn firewall(table: &mut Table) {
+    let settings = Settings::default();
+    let ports = listed(settings.sip_ports.iter().map(ToString::to_string));
+    let block_times = listed(settings.block_seconds.iter().copied().map(seconds_in_words));
+    let agents = listed(settings.blocked_user_agents.iter().map(Text::visible));
+    let fraud_mode = RuleMode::standard(Rule::AccountFraud);
+    table.area = "Firewall";
+    table.command("Whether to block, or only to watch", settings.mode.name(), "settings mode");
+    table.command("SIP ports", ports, "settings set sip_ports");
+    table.command(
+        "Failed authentications in a minute that cause a block",
+        settings.bad_registrations_per_minute,
+        "settings set bad_registrations_per_minute",
+    );
+    table.command("Lengths of an address's successive blocks", block_times, "settings set block_seconds");
+    table.command("Blocks before a permanent one", settings.block_threshold, "settings set block_threshold");
+    table.command("Ports that a block closes", BlockScope::SAFE.name(), "settings scope");
+    table.command("Blocked User-Agents", agents, "settings set blocked_user_agents");
+    table.command("Blocking by country", on_or_off(settings.geo.is_on), "settings geo");
+    table.command("Feeds that must list an address", settings.feed_quorum, "settings feed-quorum");
+    table.command("Response to toll fraud", fraud_mode.name(), "calls fraud --mode");
+}
+
+fn failover(table: &mut Table) {
+    let defaults = Defaults::SAFE;
+    let config = configuration::minimal();
+    let lease = seconds_in_words(config.lease_seconds.into());
+    let long_lease = seconds_in_words(config.long_lease_seconds.into());
+    table.area = "Failover";
+    table.command("Replication interval", minutes(defaults.copy_minutes), "readiness defaults --copy-every");
+    table.command("Failover when a host is down", defaults.failover.name(), "readiness defaults --failover");
+    table.command("Recovery points of each server", DEFAULT_POINTS_KEPT, "replication set --keep");
+    table.command("Daily recovery points at a site", days(DEFAULT_KEEP_DAYS), "site set --keep-days");
+    table.key("Lease of a host without quorum", lease, "vps.lease_seconds");
+    table.key("Lease while Palisade is stopped", long_lease, "vps.long_lease_seconds");
+}
+
+fn backups(table: &mut Table) {
+    let defaults = Defaults::SAFE;
+    let dataset = defaults.backup.dataset().map_or("none", String::as_str);
+    let test_interval = minutes(defaults.proof_minutes);
+    let retention = Retention::BY_TIME;
+    let keeps_recent = on_or_off(retention.keeps_recent());
+    table.area = "Backups";
+    table.command("Dataset for daily backups", dataset, "readiness defaults --backup");
+    table.command("Interval between restore tests", test_interval, "readiness defaults --prove-every");
+    table.command("Keeping all backups of two days", keeps_recent, "backup dataset set --keep-recent");
+    table.command("Daily backups that are kept", retention.daily, "backup dataset set --keep-daily");
+    table.command("Weekly backups that are kept", retention.weekly, "backup dataset set --keep-weekly");
+    table.command("Monthly backups that are kept", retention.monthly, "backup dataset set --keep-monthly");
+}
+
+fn servers(table: &mut Table) {
+    let grace = seconds_in_words(DEFAULT_GRACE.into());
+    let deadline = seconds_in_words(DEFAULT_DEADLINE_SECONDS.into());
+    let overcommitment = format!("{} %", Compute::default().memory_percent());
+    table.area = "Servers";
+    table.command("Memory of a server", bytes(DEFAULT_MEMORY), "server set --memory");
+    table.command("Processes of a container", DEFAULT_PROCESSES, "server set --processes");
+    table.command("Time to shut down before it is killed", grace, "server set --grace");
+    table.command("Longest wait for calls to end before a move", deadline, "server move --deadline");
+    table.command("Servers that are updated at once", DEFAULT_AT_ONCE, "server update --at-once");
+    table.command("Share of a host's memory for servers", overcommitment, "capacity set --memory-percent");
+}
+
+fn quotas(table: &mut Table) {
+    table.area = "Customers";
+    for resource in Resource::ALL {
+        let what = match resource {
+            Resource::Servers => "Quota of servers",
+            Resource::Memory => "Quota of memory, up to a quarter of the cluster's",
+            Resource::Cpus => "Quota of processors",
+            Resource::Disk => "Quota of disk",
+            Resource::Addresses => "Quota of IP addresses",
+            Resource::Users => "Quota of users",
+            Resource::Roles => "Quota of custom roles",
+        };
+        let quota = amount_in_words(resource, default_quota(resource));
+        table.command(what, quota, &format!("customer set --{}", resource.name()));
+    }
+}
+
+fn records(table: &mut Table) {
+    let calls = CallRetention::USUAL;
+    let attack_retention = seconds_in_words(configuration::minimal().log.retention.as_secs());
+    table.area = "Records";
+    table.command("Retention of SIP messages", days(calls.message_days), "calls keep --message-days");
+    table.command("Retention of call records", days(calls.summary_days), "calls keep --summary-days");
+    table.command("Space for both on each host", bytes(CallRetention::USUAL_BYTES), "calls keep --size");
+    table.key("Retention of attack data", attack_retention, "log.retention_seconds");
+}
+
+fn mail(table: &mut Table) {
+    let notifications = Notifications::default();
+    let each_attack = on_or_off(notifications.each_attack);
+    let patience = seconds_in_words(configuration::minimal().alert_patience.as_secs());
+    table.area = "Mail";
+    table.command("A mail for each attack", each_attack, "notifications set --each-attack");
+    table.command("Time of the daily summary", notifications.daily_at(), "notifications set --daily");
+    table.key("Delay of alerts about the set-up", patience, "alerts.patience_seconds");
+}
+
+fn listed(values: impl Iterator<Item = String>) -> String {
+    Vec::from_iter(values).join(", ")
+}
+
+fn on_or_off(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
+fn minutes(count: Option<u16>) -> String {
+    match count {
+        Some(count) => seconds_in_words(60 * u64::from(count)),
+        None => "off".to_owned(),
+    }
+}
+
+fn days(count: u16) -> String {
+    format!("{count} d")
+}
+
+fn bytes(count: u64) -> String {
+    amount_in_words(Resource::Memory, count)
+}
