@@ -16,7 +16,7 @@ pub enum Undo {
     Remains,
     /// The hosts find or make them again.
     Renewed,
-    /// They do not come back, for this reason. `docs/undelete.md` names them.
+    /// They do not come back, for this reason. `docs/customers.md` names them.
     Lost(&'static str),
     /// The event sets nothing that a removal takes away.
     Unconcerned,

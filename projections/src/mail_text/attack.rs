@@ -167,7 +167,7 @@ impl Writer<'_> {
 }
 
 /// The texts "Action" and "Action Note" for an attack that caused no block. The limits are those of
-/// docs/blocking.md.
+/// docs/reference/settings.md.
 fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
     let source = observed.source;
     let action = match (observed.sanction, observed.attack) {

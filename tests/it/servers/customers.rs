@@ -132,7 +132,7 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
 #[test]
 fn the_page_about_billing_runs_as_it_is_written() {
     let Some(lab) = Lab::start("the_page_about_billing_runs_as_it_is_written") else { return };
-    let page = include_str!("../../../docs/billing.md");
+    let page = include_str!("../../../docs/customers.md");
     let script =
         String::from_iter(page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap()));
     lab.run("user add ana@example.net --role administrator");

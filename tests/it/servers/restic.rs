@@ -75,7 +75,7 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     lab.lose_hosts();
 
     let variables = [("RESTIC_REPOSITORY", repository.as_str()), ("RESTIC_PASSWORD", &password)];
-    lab.follow("restic.md", "Restore without Palisade", &variables);
+    lab.follow("backups.md", "Restore without Palisade", &variables);
     let by_hand = lab.cluster.data(Host1).with_file_name("by-hand");
     assert_eq!(fs::read_to_string(by_hand.join("pbx1/rootfs/mark")).unwrap(), "saved\n");
     let line = format!("backup dataset add wrong --restic {repository} --password-stdin");

@@ -21,12 +21,12 @@ macro_rules! excuses {
 
 excuses! {
     // Losses that the manual states.
-    Forced "after a forced takeover from a host that is on, a server runs twice (takeover.md)",
-    Alone "a host that is alone starts its servers 30 s after its boot (reference/recovery.md)",
+    Forced "after a forced takeover from a host that is on, a server runs twice (failover.md)",
+    Alone "a host that is alone starts its servers 30 s after its boot (failover.md)",
     SiteUnheard "source and site act apart until they reach each other (sites.md)",
-    DiskGone "what a server wrote after its last copy goes with its disk (takeover.md)",
-    MajorityLease "a server without a gateway that fences it needs a majority, or its standbys (takeover.md)",
-    SplitSwitch "hosts that reach the router and not each other may both run a server (takeover.md)",
+    DiskGone "what a server wrote after its last copy goes with its disk (failover.md)",
+    MajorityLease "a server without a gateway that fences it needs a majority, or its standbys (failover.md)",
+    SplitSwitch "hosts that reach the router and not each other may both run a server (failover.md)",
     RunAlone "after `host run-alone`, a server may run twice until the hosts hear each other (emergency.md)",
     // A person has chosen it.
     CopiesOff "a person has switched the server's copies off",

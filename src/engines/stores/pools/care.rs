@@ -1,5 +1,5 @@
 //! Keeps two good copies of everything in a pool. A pool that Palisade has made is looked after by
-//! itself; another one is judged alike, and changed only on request. See docs/disks.md.
+//! itself; another one is judged alike, and changed only on request. See docs/storage.md.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
