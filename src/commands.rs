@@ -59,6 +59,10 @@ enum Command {
     /// Run three hosts on this machine, with attack traffic and the console
     Demo(demo::Arguments),
     /// Set up this machine as a host, of a new cluster or of an existing one
+    ///
+    /// Setup adds only what is missing, so a second run finishes an interrupted one. Only the run
+    /// that creates a token or a password prints it. With --from, or with piped answers, setup only
+    /// writes the host's files; start the host with `systemctl enable --now palisade`.
     Setup(setup::Arguments),
     /// Check a configuration against this machine, without starting the host
     Check(check::Arguments),
@@ -72,6 +76,10 @@ enum Command {
     /// Show the hosts, what is dropped, and what needs attention
     Status(status::Arguments),
     /// Show whether the servers would survive a host failure, and what is missing
+    ///
+    /// The answer assumes that one host fails at a time. The exit code is 1 if there is a gap. To
+    /// exempt a test server, run `palisade server set NAME --copy-every off --exclude-from-backup
+    /// always`.
     Readiness(compute::readiness::Arguments),
     /// List and trace calls, and choose how long they are kept
     Calls(compute::calls::Arguments),
@@ -93,6 +101,9 @@ enum Command {
     /// Show what changed between two times
     Diff(diff::Arguments),
     /// Show who would have been blocked with other settings
+    ///
+    /// A backtest replays the sensors' findings and not the packets, so it covers only the limits
+    /// for passwords, user agents and blocks. Try other limits with `palisade capture --policy`.
     Backtest(backtest::Arguments),
     /// Show who did what, export the audit log, or verify an export
     #[command(subcommand)]
@@ -106,7 +117,7 @@ enum Command {
     /// Show the state that a host keeps in memory, or rebuild it from the log
     #[command(subcommand)]
     Projections(projections::Command),
-    /// List what needs an administrator, or silence an alert
+    /// List the open alerts, or silence one
     Alerts(alerts::Arguments),
     /// Block addresses on every host
     Block(address::Block),
@@ -172,6 +183,11 @@ enum Command {
     #[command(subcommand)]
     Geo(geo::Command),
     /// Refresh the licence from the licence server, or replace it
+    ///
+    /// The first licence fixes the issuer's signing key, so compare the authority in `palisade
+    /// license show` with the issuer's. To change the issuer, remove the licence first. Nothing
+    /// refreshes a licence automatically, so run this from cron. From 14 days after its expiry, no
+    /// host, server or job can be added.
     UpdateLicense(license::Update),
     /// Show, issue or remove a licence; a cluster needs none
     #[command(subcommand)]
@@ -185,6 +201,11 @@ enum Command {
     #[command(subcommand)]
     Customer(partition::Command),
     /// Show what the servers of customers have used in a month, for billing
+    ///
+    /// Hours are counted while a server runs, but its disk and backups also count while it is
+    /// stopped. Each backup and each labelled snapshot counts at its full size. Divide GiB hours by
+    /// the hours of the month to get the average in GiB. A month is closed at most two hours after
+    /// its end, and never changes afterwards.
     Usage(compute::usage::Arguments),
     /// Manage roles: what users may do
     #[command(subcommand)]
@@ -199,6 +220,10 @@ enum Command {
     #[command(subcommand)]
     Bench(bench::Command),
     /// Test whether a host's firewall protects its telephone systems
+    ///
+    /// A second host sends OPTIONS to each telephone system while the tested host briefly blocks
+    /// that source port. The exit code is 0 if all systems passed, 1 if one did not, and 3 if no
+    /// other host can send the requests.
     Selftest(selftest::Arguments),
     /// Stop dropping packets on this host, at once and without the cluster
     PanicOpen(panic_open::Arguments),
@@ -218,7 +243,7 @@ enum Command {
 
 /// `allow` shares its options with `deny`, but allowing locks out no caller.
 fn import_to_allow(import: clap::Command) -> clap::Command {
-    import.mut_arg("confirm", |confirm| confirm.help("Also take the lines that need a confirmation"))
+    import.mut_arg("confirm", |confirm| confirm.help("Also import the lines that need a confirmation"))
 }
 
 /// Runs the command line of this process.

@@ -106,8 +106,10 @@ fn row(row: &AffectedServer) -> Option<String> {
     let spaced = |word: &str| word.replace('_', " ");
     let to = row.to.as_ref().map(|host| format!(" to {}", host.name)).unwrap_or_default();
     let hold = row.hold.as_ref().map(|hold| format!(" ({})", spaced(hold.as_str()))).unwrap_or_default();
-    let age =
-        row.point_age_seconds.map(|age| format!(", copy {} old", seconds_in_words(age))).unwrap_or_default();
+    let age = row
+        .point_age_seconds
+        .map(|age| format!(", recovery point {} old", seconds_in_words(age)))
+        .unwrap_or_default();
     let (name, fate) =
         (format!("{} ({})", row.server.name, row.partition), spaced(row.fate.as_ref()?.as_str()));
     Some(format!("\n    {}", plain(&format!("{name:<32} {fate}{to}{hold}{age}"))))

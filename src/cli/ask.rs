@@ -138,7 +138,10 @@ pub fn lagging(behind: &str) -> String {
         "1" => "it is 1 entry behind".to_owned(),
         entries => format!("it is {entries} entries behind"),
     };
-    format!("this host has not caught up with the cluster: {reason}, so this answer may be out of date")
+    format!(
+        "this host has not caught up with the cluster: {reason}, so this answer may be out of date; ask \
+         again, or ask another host"
+    )
 }
 
 pub fn block_on<T, E>(work: impl Future<Output = Result<T, E>>) -> Result<T, Failure>

@@ -35,6 +35,9 @@ const HOSTS: Table<cluster::Host, 9> = Table {
 #[derive(Subcommand)]
 pub enum Command {
     /// Create a new cluster: certificates, and one folder to copy to each host
+    ///
+    /// Copy each folder to its host, and run `palisade setup --from FOLDER` there. Keep `ca.key`
+    /// offline, since it lets hosts into the cluster, and delete the rest.
     Init(Init),
     /// Show the hosts: role, progress, clock, firewall, sensor
     #[command(alias = "show")]
@@ -171,7 +174,7 @@ fn diverged(cluster: &Cluster) -> Result<(), Failure> {
     }
     Err(Failure::Failed(anyhow::anyhow!(
         "DIVERGED: {} of this host differed from the log (`palisade projections list`); keep its data directory \
-         and its log output for analysis",
+         and its log output for analysis, then restart it",
         cluster.diverged.join(", ")
     )))
 }
@@ -207,7 +210,7 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
             false => format!("Palisade has stopped in order; its long lease ended at {}", or_never(until)),
         };
         let old = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
-                   unplug servers (an older host in the cluster, engine service or kernel)";
+                   fence servers (an older host in the cluster, engine service or kernel)";
         let notes = [
             (host.draining, drained),
             (until.is_some(), stopped),

@@ -20,7 +20,10 @@ pub enum Failure {
     #[error("refused: {0}")]
     Refused(String),
     /// The cluster has no leader.
-    #[error("the cluster has no leader; try again in a moment (`palisade cluster status` shows the hosts)")]
+    #[error(
+        "the cluster has no leader; try again in a moment, or bring missing hosts back \
+         (`palisade cluster status` shows the hosts)"
+    )]
     NoLeader,
     /// The host was removed from the cluster.
     #[error("{}", node::REMOVED)]

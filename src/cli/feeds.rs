@@ -22,10 +22,14 @@ pub enum Command {
     List(List),
     /// Show a feed with its last file and last error
     Show(Named),
-    /// Subscribe to a feed, or change its mode or how long its file lasts
+    /// Subscribe to a feed, or change its mode or how long its last file stays in use
     ///
-    /// The file may have any form that `deny import` reads. A public server is asked at most once an
-    /// hour, and less often after failures.
+    /// The file may have any form that `deny import` reads. A public server is asked at most once
+    /// an hour, and less often after failures.
+    ///
+    /// To keep a provider's key out of the cluster's state, write `{key}` in the URL, and give
+    /// every host the key in `outside.feed_keys`. A server in your own network must be in
+    /// `outside.allow`.
     Add(Add),
     /// Unsubscribe from a feed, and unblock the addresses that only it lists
     Remove(Named),
@@ -46,8 +50,8 @@ pub struct List {
 pub struct Add {
     /// Name for the feed: lower-case letters, digits and hyphens
     name: String,
-    /// URL, beginning with https://. It is stored sealed, and only its host is shown; for a change,
-    /// that shortened form is enough
+    /// URL, beginning with https://. It is stored encrypted, and only its host name is shown. To
+    /// change a feed, that shortened form is enough
     url: String,
     /// How long a file stays in use if no newer one can be fetched: 1h, 7d [default: as
     /// before, or 1d]

@@ -19,6 +19,9 @@ pub enum Command {
     /// Show the country database of the cluster and of each host
     Show(Status),
     /// Install a newer country database on every host
+    ///
+    /// DB-IP's database is under CC-BY-4.0. Wherever you show its countries, add "IP Geolocation by
+    /// DB-IP" with a link to `https://db-ip.com`.
     Update(Update),
 }
 

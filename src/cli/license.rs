@@ -24,7 +24,8 @@ pub enum Command {
     Show(Show),
     /// Sign a licence file with your own signing key
     ///
-    /// It needs no cluster. Renew a licence by issuing it again with its key.
+    /// It needs no cluster. Renew a licence by issuing it again with the same --key. Keep the
+    /// signing key secret, and keep it for renewals.
     Issue(issue::Arguments),
     /// Remove the licence, and with it the host limit and the expiry date
     Remove(Remove),

@@ -60,6 +60,11 @@ enum Command {
     /// Show the list
     List(List),
     /// Add the networks of a file; nothing is removed
+    ///
+    /// The columns of a CSV file are found by their names, such as network, expires and note;
+    /// without names they are taken in that order. A time without a zone is in UTC. The output of
+    /// `fail2ban-client banned` has no times, so its entries stay until you remove them. The port
+    /// of a firewall rule is ignored.
     Import(Import),
     /// Print the whole list in the format of `import`
     Export(Export),

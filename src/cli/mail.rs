@@ -41,6 +41,15 @@ const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {
 #[derive(Subcommand)]
 pub enum Command {
     /// Set the SMTP server through which the cluster sends mail
+    ///
+    /// For OAuth with Microsoft 365, register an application in Entra with a client secret and the
+    /// application permission `SMTP.SendAsApp` of Office 365 Exchange Online. Then, in the
+    /// PowerShell of Exchange Online, run `New-ServicePrincipal` for it, give it `FullAccess` with
+    /// `Add-MailboxPermission`, and enable SMTP AUTH for the mailbox with `Set-CASMailbox`.
+    ///
+    /// For OAuth with Google, give the JSON key of a service account to which the scope
+    /// `https://mail.google.com/` is delegated, which opens every mailbox of the domain to it. An
+    /// `authorized_user` file of a published OAuth client works too.
     Set(Set),
     /// Show the mail server, without its password
     Show {

@@ -48,7 +48,8 @@ pub struct Set {
     /// off: send only mails about a user's own account
     #[arg(long, value_name = "SWITCH")]
     enabled: Option<Switch>,
-    /// Where links in mails lead, such as https://pbx.example.net:8443; auto: to the host that sends
+    /// The console's URL for links in mails, such as https://pbx.example.net:8443; with auto, links
+    /// lead to the host that sends the mail
     #[arg(long, value_name = "URL")]
     console_url: Option<String>,
     #[command(flatten)]

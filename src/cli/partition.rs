@@ -11,9 +11,9 @@ use super::{Failure, Format, Host};
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Add a customer, and if you name them its quotas, its first user and a server
+    /// Add a customer, optionally with quotas, a first user and a server
     Add(Box<customers::Add>),
-    /// List the customers with their health. The row system is the provider
+    /// List the customers with their health. The row `system` stands for you, the provider
     List(customer_list::Arguments),
     /// Show a customer's contact, note and health, its quotas, and what it has
     Show {
@@ -24,6 +24,9 @@ pub enum Command {
         format: Format,
     },
     /// Set a customer's display name, contact, note or quotas. The value `default` resets a quota
+    ///
+    /// A request that would exceed a quota is refused, even if the provider makes it. A customer
+    /// that is already over a quota keeps what it has.
     #[command(mut_group("quotas", |group| group.required(true).args(["display_name", "contact", "note"])))]
     Set {
         #[command(flatten)]
@@ -62,7 +65,7 @@ pub enum Command {
     Remove {
         #[command(flatten)]
         partition: Named,
-        /// Delete all that it has without asking
+        /// Delete its servers, backups and users without asking
         #[arg(long)]
         yes: bool,
         /// Erase its data and its backups at once, or those of a customer that is removed already

@@ -14,7 +14,7 @@ use super::{Failure, Format, Host, ask};
 const TABLE: Table<Standing, 5> = Table {
     headings: ["SOURCE", "TELEPHONE SYSTEM", "LAST SEEN", "UNTIL", "WHY"],
     row,
-    empty: "no standing is known",
+    empty: "no known sources",
 };
 
 #[derive(Subcommand)]
@@ -23,8 +23,9 @@ pub enum Command {
     List(List),
     /// Make an address an unknown source at all telephone systems
     ///
-    /// The address cannot become a business partner for 30 days. Working accounts or a trunk make
-    /// it a known source again.
+    /// For 30 days, the address does not become a known source merely because a telephone system
+    /// registers there, calls it or sends it OPTIONS. Working accounts or a trunk still make it
+    /// one.
     Remove(Remove),
 }
 
@@ -54,7 +55,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
             ask::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
-            println!("{address} has no standing any more, and cannot become a business partner for 30 days");
+            println!("{address} is an unknown source now, and cannot become a business partner for 30 days");
             Ok(())
         }
     }

@@ -80,7 +80,7 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
     if !differed.is_empty() {
         return Err(Failure::Failed(anyhow!(
             "DIVERGED: {} differed from the log and was replaced; keep the data directory and the host's log output \
-             for analysis",
+             for analysis, then restart the host",
             differed.join(", ")
         )));
     }

@@ -35,6 +35,13 @@ pub enum Command {
         format: Format,
     },
     /// Add a custom role
+    ///
+    /// Some privileges give more than their names suggest. `host.members` gives every right, since
+    /// a host that votes has every right. `mail.edit` can read the links that set passwords.
+    /// `vps.enter` is root inside the servers and their backups. The console's page Roles says in
+    /// words what each role allows.
+    ///
+    /// A user whose role requires a second factor can grant only roles that also require one.
     Add {
         #[command(flatten)]
         role: Named,

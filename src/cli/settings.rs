@@ -24,6 +24,9 @@ pub enum Command {
     /// Change one setting
     Set(set::Arguments),
     /// Change the settings to those of a preset
+    ///
+    /// With sipprot-compat, one spoofed packet with a blocked user agent closes the SIP ports to
+    /// its apparent sender for an hour.
     Preset(ToPreset),
     /// Set a detection rule to off, observe or enforce
     Rule(OfRule),
@@ -40,7 +43,7 @@ pub enum Command {
     /// A change that would cut off users or phones needs --confirm. It is then on trial for two
     /// minutes: keep it with `palisade settings confirm`, or it is reverted.
     Geo(ToGeo),
-    /// Keep a change of countries that is on trial
+    /// Keep a change of countries, which is otherwise reverted after two minutes
     Confirm(Confirm),
     /// Show the names of telephone systems, or change them
     ///

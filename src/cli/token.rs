@@ -28,7 +28,8 @@ pub enum Command {
     /// The token has the rights of its user, unless options narrow them. A token cannot create
     /// tokens: run this on a host, or use the console.
     Add(Create),
-    /// List the active tokens: with a token those of its user, on a host those of all users
+    /// List the active API tokens. On a host this lists those of all users; a caller with a token
+    /// sees its own user's
     List {
         /// List the tokens of this user
         #[arg(long, value_name = "EMAIL", value_parser = named)]

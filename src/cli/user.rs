@@ -20,6 +20,8 @@ pub enum Command {
     #[command(flatten)]
     Account(accounts::Command),
     /// Print a password for one sign-in to this host's console, valid for 15 minutes
+    ///
+    /// The password opens one session with all rights, and works without quorum.
     OneTimePassword(Host),
     /// List the open sessions of all hosts
     Sessions {

@@ -17,10 +17,12 @@ const FORMS: &str = "yesterday, 2h (ago), 2026-01-02 or \"2026-01-02 03:04:05 UT
 #[derive(Args)]
 pub struct Period {
     /// Start of the period: today, yesterday, 2h or 7d ago, 2026-01-02, or a time as Palisade
-    /// prints it. Days are in UTC
+    /// prints it. A day or a time without a zone is in UTC; write "2026-01-02 +01:00" for a local
+    /// day
     #[arg(long, value_name = "TIME", value_parser = beginning)]
     pub since: Option<Timestamp>,
-    /// End of the period, in the same forms. A day counts to its end, but today means last midnight
+    /// End of the period, in the same forms. A date includes that whole day, but `today` means the
+    /// start of today
     #[arg(long, value_name = "TIME", value_parser = end)]
     pub until: Option<Timestamp>,
 }

@@ -20,6 +20,10 @@ pub(super) enum Command {
     /// --pseudonymise gives only the records, which `palisade audit verify` cannot check.
     Export(export::Arguments),
     /// Verify an export, without access to the cluster
+    ///
+    /// Keep the seal and the key that this prints outside the cluster: without --seal and --key, a
+    /// forged file passes too. An event whose text is hidden from you is proven only by the
+    /// signature of the exporting host; the command counts such events.
     Verify(verify::Arguments),
     /// Show or set how long records are listed and exported
     ///

@@ -83,7 +83,7 @@ fn text(explained: &Explanation) -> Vec<String> {
     if let Some(Allowance { network, by, note: text, .. }) = &explained.allowed {
         lines.push(format!("Allowed: {network} by {by}{}", note(text)));
     }
-    lines.extend(section("Standing", &explained.standing, 0, standing));
+    lines.extend(section("Known source", &explained.standing, 0, standing));
     lines.extend(section("Feeds that list it", explained.feeds.as_deref().unwrap_or_default(), 0, feed));
     lines.extend(section("Blocks", &explained.blocks, 0, block));
     lines.extend(section("Attacks", &explained.attacks, explained.attacks_total, attack));
@@ -209,7 +209,7 @@ mod tests {
                 "",
                 "Decided by: block",
                 "  not lists: nobody has allowed or denied it",
-                "Standing:",
+                "Known source:",
                 "  at 10.0.0.1 (Office) until U  1 account works from it",
                 "Blocks:",
                 "  192.0.2.1 port 5071  block since S until U  bad-registrations, proven, count 10, victim 10.0.0.1, block 2 within 30 days",

@@ -40,7 +40,7 @@ pub(super) fn add_to_program(program: Command) -> Command {
     program.args([
         config().help("Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]"),
         format().help("Output format; with json and jsonl, notes go to standard error"),
-        yes().help("Do not ask for confirmation"),
+        yes().help("Do not ask for confirmation. This overrides no safety check"),
     ])
 }
 
@@ -78,7 +78,7 @@ fn yes() -> Arg {
 
 fn confirm() -> Arg {
     let option = Arg::new("confirm").long("confirm").action(ArgAction::SetTrue);
-    option.help("Do it even if the host says that it would do further harm")
+    option.help("Go ahead although the host warns of a harmful side effect")
 }
 
 fn format() -> Arg {

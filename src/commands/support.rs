@@ -44,6 +44,9 @@ const START_LOOKS: usize = 1_200;
 #[derive(Subcommand)]
 pub(super) enum Command {
     /// Let one SSH key sign in on port 2244, for a limited time
+    ///
+    /// The holder of the key can do all that the account can, which includes keeping access by
+    /// other means. Sign-ins are in the audit log, but commands are not. A reboot closes the port.
     Open(Open),
     /// Show whether remote support is open, and for which key
     Show,

@@ -153,8 +153,11 @@ mod tests {
             let help = command.clone().render_long_help().to_string().to_lowercase();
             // Privileges, roles and mails keep their names, such as vps.edit and partition-admin.
             let mut words = help.split(|letter: char| !letter.is_alphabetic() && !".-".contains(letter));
-            let old = words
-                .find(|word| ["vps", "partition", "partitions"].contains(&word.trim_matches(['.', '-'])));
+            let nouns = ["vps", "partition", "strike", "stranger", "standing"];
+            let old = words.find(|word| {
+                let word = word.trim_matches(['.', '-']);
+                nouns.contains(&word) || word.strip_suffix('s').is_some_and(|one| nouns.contains(&one))
+            });
             assert_eq!(old, None, "{path}");
         }
     }

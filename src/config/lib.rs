@@ -359,6 +359,19 @@ pub enum ConfigError {
         #[source]
         source: std::io::Error,
     },
+    /// The file belongs to another user.
+    #[error(
+        "read configuration {} (give yours with --config FILE, or run this as root; if a host's folder was \
+         copied here, run `palisade setup --from FOLDER`)",
+        path.display()
+    )]
+    Denied {
+        /// The file.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: std::io::Error,
+    },
     /// The file is not TOML, or has keys that do not exist or lack.
     #[error("configuration {}, line {line}: {reason}", path.display())]
     Syntax {

@@ -45,9 +45,13 @@ const SYSLOG_PORT: u16 = 6_514;
 /// Reads and validates a configuration file. Paths in it are relative to the file.
 pub fn load(path: &Path) -> Result<Config, ConfigError> {
     let text = crate::text_file::read_toml(path).map_err(|source| {
-        match source.kind() == std::io::ErrorKind::InvalidData {
-            true => ConfigError::Encoding { path: path.to_owned(), source },
-            false => ConfigError::Read { path: path.to_owned(), source },
+        let (path, kind) = (path.to_owned(), source.kind());
+        if kind == std::io::ErrorKind::InvalidData {
+            ConfigError::Encoding { path, source }
+        } else if kind == std::io::ErrorKind::PermissionDenied {
+            ConfigError::Denied { path, source }
+        } else {
+            ConfigError::Read { path, source }
         }
     })?;
     parse(path, &text)

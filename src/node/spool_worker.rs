@@ -93,7 +93,7 @@ impl<D: Disk> SpoolWorker<D> {
         match self.spool.append(records) {
             Ok(dropped) => {
                 for gap in dropped {
-                    tracing::warn!(from = %gap.from, to = %gap.to, "the spool is full: the oldest strikes are dropped");
+                    tracing::warn!(from = %gap.from, to = %gap.to, "the spool is full: the oldest observations of attacks are dropped");
                 }
                 self.is_full = false;
             }

@@ -59,7 +59,7 @@ fn parse_kind(name: &str) -> Result<StandingKind, ApiError> {
         "removed" => Ok(StandingKind::Removed),
         _ => {
             let advice =
-                format!("'{name}' is not a kind of standing; use accounts, trunk, partner or removed");
+                format!("'{name}' is not a kind of known source; use accounts, trunk, partner or removed");
             Err(ApiError::invalid_parameter("kind", advice))
         }
     }

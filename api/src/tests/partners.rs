@@ -60,9 +60,13 @@ async fn standing_is_listed_with_its_reason_searched_and_paged() {
         assert_eq!((&list["total"], &list["items"][0]["source"]), (&json!(total), &json!(first)), "{query}");
     }
     assert_eq!(client.get("/api/v1/partners?kind=friend").await.code(), "invalid_parameter");
-    says(&client, "192.0.2.31", "It has standing at 2 telephone systems.").await;
-    says(&client, "192.0.2.32", "It has standing at 10.1.35.18 (a trunk whose calls the system answers).")
-        .await;
+    says(&client, "192.0.2.31", "It is a known source at 2 telephone systems.").await;
+    says(
+        &client,
+        "192.0.2.32",
+        "It is a known source at 10.1.35.18 (a trunk whose calls the system answers).",
+    )
+    .await;
     says(&client, "10.1.35.18", "It belongs to the telephone system \"Office\".").await;
 }
 

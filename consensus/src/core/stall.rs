@@ -32,7 +32,7 @@ impl Core {
         }
         let Some(heir) = self.heir() else { return };
         tracing::warn!(host = %self.host, heir = %HostId::new(heir), ticks = self.stall.ticks,
-            "this leader's disk hangs; handing leadership to a host that writes");
+            "this leader's disk hangs; handing leadership to a host that writes. Check the disk");
         (self.stall.ticks, self.stall.heir) = (0, Some(heir));
         self.node.transfer_leader(heir);
     }

@@ -11,7 +11,7 @@ use crate::cluster_view::ClusterView;
 /// Without a leader nothing can be recorded, so each host finds this alert by itself.
 pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
     let text = "the cluster has no leader: nothing can be changed";
-    let remedy = "`palisade cluster status` shows which hosts are missing";
+    let remedy = "bring back the hosts that `palisade cluster status` shows as missing";
     cluster.leader.is_none().then(|| About::cluster().alert(AlertKind::NoLeader, text, remedy))
 }
 

@@ -82,7 +82,8 @@ fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
     );
     if shown.compute.is_newer_than_disk(point) && shown.compute.vps(point.vps).is_some() {
         text = format!(
-            "the disk of {name} may have gone back in time, since it lacks the snapshot of its last copy; {host} keeps that copy"
+            "the disk of {name} may have gone back in time, since it lacks the snapshot that was last \
+             replicated; {host} keeps that data"
         );
         remedy = format!("{remedy}. `palisade backup restore {id} --replace` gives {name} that data back");
     }

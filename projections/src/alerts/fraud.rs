@@ -108,7 +108,7 @@ fn calls_stopped(vps: &Vps) -> Option<Alert> {
     let stop = vps.profile.toll_stop()?;
     let about = About::server(vps);
     let name = about.name();
-    let text = format!("{name}: calls to {stop} are still stopped after a burst");
+    let text = format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
     let remedy = format!(
         "run `palisade calls allow {name}` if they are legitimate, or else `palisade server set {name} --trunks on` once the hole is closed"
     );

@@ -177,8 +177,10 @@ fn firewall(about: &About, status: &HostStatus) -> Option<Alert> {
 
 fn sensor(about: &About, status: &HostStatus) -> Option<Alert> {
     let text = format!("{}: no sensor runs, so attacks are not seen", about.name());
+    let remedy = "name the devices on which SIP arrives in sensor.devices of palisade.toml, and restart the \
+                  service; `palisade doctor` shows other causes";
     matches!(status.sensor.source.as_str(), "" | "off")
-        .then(|| about.alert(AlertKind::NoSensor, &text, "see `palisade doctor`"))
+        .then(|| about.alert(AlertKind::NoSensor, &text, remedy))
 }
 
 fn countries(about: &About, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {

@@ -254,7 +254,11 @@ pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec
 
 fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     let (kind, trouble, remedy) = match fault {
-        PoolFault::Gone => (AlertKind::PoolGone, "is gone", "mount its disk, or import its zpool"),
+        PoolFault::Gone => (
+            AlertKind::PoolGone,
+            "is gone",
+            "mount its disk, or import its zpool; if the disk is lost, take its servers over on another host",
+        ),
         PoolFault::CephStalled => (
             AlertKind::CephDown,
             "waits for Ceph, which does not complete its writes",
@@ -340,7 +344,11 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
                 Some(ServiceCheck::Sip(port)) => format!("{name} does not answer SIP on port {port}"),
                 Some(_) | None => format!("{name} fails its health check command"),
             };
-            about.alert(AlertKind::ServerSilent, &text, &format!("{output}, and {restart}"))
+            let remedy = format!(
+                "{output}, and {restart}; if its phones work, choose another health check with \
+                 `palisade server set {name} --check CHECK`"
+            );
+            about.alert(AlertKind::ServerSilent, &text, &remedy)
         }
         ServerCondition::Paused if facts.pause == Some(Pause::PoolFull) => {
             let text = format!("{name} is paused, since its pool {} is full", vps.place.pool);
@@ -362,7 +370,10 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
         ServerCondition::KeepsEnding => about.alert(
             AlertKind::ServerKeepsEnding,
             &format!("{name} keeps crashing: {}", facts.last_ending),
-            &output,
+            &format!(
+                "{output}; if it lacks memory, run `palisade server set {name} --memory SIZE`; if an \
+                 upgrade inside has broken it, run `palisade server rollback {name} SNAPSHOT`"
+            ),
         ),
     })
 }
@@ -392,7 +403,10 @@ fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &m
         about.alert(
             AlertKind::OutOfMemory,
             &format!("{name}: the kernel has killed {} for lack of memory", kills.program),
-            &format!("see that it runs again; `palisade server set {name} --memory SIZE` raises the limit"),
+            &format!(
+                "make sure that the program runs again; `palisade server set {name} --memory SIZE` raises \
+                 the limit"
+            ),
         )
     }));
 }

@@ -21,7 +21,7 @@ fn awaited_pool(shown: Hosting<'_>, host: HostId, Pool { name, location, .. }: &
     let text = format!("{} was reinstalled, and lacks its pool {name}", shown.host_name(host));
     let remedy = format!(
         "run `palisade setup` there, or `palisade storage adopt --path {location}`; if the disks are lost, \
-         `palisade storage init --name {name}` gives their data up"
+         `palisade storage init --name {name}` abandons their data"
     );
     Some(with_servers(About::pool(host, name).alert(AlertKind::PoolAwaited, &text, &remedy), servers()))
 }

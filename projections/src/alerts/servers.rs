@@ -94,7 +94,7 @@ fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Aler
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,
-        &format!("`palisade server show {name}` says what allows them"),
+        &format!("`palisade server show {name}` shows how to allow them"),
     ))
 }
 

@@ -82,7 +82,8 @@ pub enum Rejection {
     },
     /// The address has no standing at any telephone system.
     #[error(
-        "address: {address} has no standing at any telephone system; `palisade partners list` shows the addresses that have"
+        "address: {address} is not a known source at any telephone system; `palisade partners list` shows \
+         the known sources"
     )]
     NoStanding {
         /// The address.

@@ -197,7 +197,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::KeysExposed(exposed) => format!(
             "The certificates of {} will be replaced and revoked, since {} gets their keys.",
             named(&exposed.subject.name),
-            if exposed.has_new_owner { "another customer" } else { "a copy" }
+            if exposed.has_new_owner { "another customer" } else { "a server made from its data" }
         ),
         ComputeEvent::CertificateRevoked(revoked) => {
             let names = named(&revoked.names.join(", "));
@@ -373,7 +373,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             let (every, failover) = (set.defaults.copy_every(), set.defaults.failover.name());
             let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));
             format!(
-                "The defaults are: copies {every}, failover {failover}, backups {backups}, proofs {}.",
+                "The defaults are: replication {every}, failover {failover}, backups {backups}, restore \
+                 tests {}.",
                 set.defaults.prove_every()
             )
         }
@@ -386,16 +387,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             if set.is_following { "" } else { "no longer " }
         ),
         ComputeEvent::RoundClaimed(round) => {
-            format!("A round of copies began, with {}.", counted(round.servers.len() as u64, "server"))
+            format!("A round of replication began, with {}.", counted(round.servers.len() as u64, "server"))
         }
         ComputeEvent::RoutinesBegun(begun) => {
-            format!("The routine copies of {} began.", counted(begun.servers.len() as u64, "server"))
+            format!("The routine replication of {} began.", counted(begun.servers.len() as u64, "server"))
         }
         ComputeEvent::RoutinesAdvanced(own) => {
             let [unchanged, changed, copied, dropped] =
                 [&own.unchanged, &own.changed, &own.copied, &own.dropped].map(Vec::len);
             format!(
-                "Routine copies: {unchanged} unchanged, {changed} changed, {copied} copied, {dropped} given up."
+                "Routine replication: {unchanged} unchanged, {changed} changed, {copied} replicated, \
+                 {dropped} given up."
             )
         }
         ComputeEvent::SpentPointsRemoved(own) => {
@@ -671,9 +673,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::PointChecked(checked) => match (&checked.problem, named(&checked.subject.name)) {
             (Some(problem), name) => {
-                format!("A copy of {name} failed its check: {}.", named(&problem.detail))
+                format!("A restore test of {name} failed: {}.", named(&problem.detail))
             }
-            (None, name) => format!("A copy of {name} passed its check."),
+            (None, name) => format!("A restore test of {name} passed."),
         },
         ComputeEvent::DatasetDefined(defined) => {
             format!(
@@ -713,10 +715,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
 
 fn describe_site(site: &Site) -> String {
     let what = match (&site.role, site.pin) {
-        (SiteRole::Target(_), _) => "keeps copies of this cluster",
-        (SiteRole::Source(_), Some(_)) => "may send its copies here",
-        (SiteRole::Source(terms), None) if terms.invitation.is_some() => "is invited to send its copies here",
-        (SiteRole::Source(_), None) => "may send no more copies",
+        (SiteRole::Target(_), _) => "keeps replicas of this cluster",
+        (SiteRole::Source(_), Some(_)) => "may replicate here",
+        (SiteRole::Source(terms), None) if terms.invitation.is_some() => "is invited to replicate here",
+        (SiteRole::Source(_), None) => "may no longer replicate here",
     };
     format!("The cluster {} {what}.", named(&site.name))
 }
@@ -805,7 +807,7 @@ fn describe_job_start(
         JobKind::Restore { .. } => format!("restore {name}"),
         JobKind::Delete => format!("delete {name}"),
         JobKind::Copy { keeper: SnapshotPurpose::SentToSite(site), .. } => {
-            format!("copy {name} to {}", named(site))
+            format!("replicate {name} to {}", named(site))
         }
         JobKind::Import => format!("import {name}"),
         JobKind::AdoptPool(path) => format!("adopt {} as the pool {name} on {}", named(path), host(at.host)),
@@ -814,7 +816,7 @@ fn describe_job_start(
         JobKind::Move { to } => format!("move {name} to {}", host(to.host)),
         JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
         JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
-        JobKind::Drill { .. } => format!("start a copy of {name} in isolation"),
+        JobKind::Drill { .. } => format!("run a restore test of {name}"),
         JobKind::AddImage { name, .. } => format!("add the image {}", named(name)),
         JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
         JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
@@ -866,7 +868,7 @@ const fn purpose(keeper: &log_format::event::SnapshotPurpose) -> &'static str {
     use log_format::event::SnapshotPurpose as P;
     match keeper {
         P::Diverged => "the data from before its takeover",
-        P::SentToSite(_) => "the base of a site's copy",
+        P::SentToSite(_) => "the base of the replication to a site",
         P::FromSite(_) => "a source's recovery point",
         P::Deleted => "the data of a deleted server",
         P::Replica(_) | P::Backup(_) | P::Base(_) | P::Labelled(_) => keeper.name(),

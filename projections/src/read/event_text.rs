@@ -274,8 +274,8 @@ fn attack(event: &AttackEvent) -> String {
             counted(spared.phones.len() as u64, "working phone")
         ),
         AttackEvent::StandingSeen(StandingSeen { pairs }) => match pairs.as_slice() {
-            [one] => format!("A sensor reported the standing of {} at {}.", one.source, one.system),
-            many => format!("A sensor reported the standing of {} pairs of source and system.", many.len()),
+            [one] => format!("A sensor reported {} as a known source at {}.", one.source, one.system),
+            many => format!("A sensor reported {} known sources.", many.len()),
         },
     }
 }
@@ -435,7 +435,7 @@ fn settings(event: &SettingsEvent) -> String {
             format!("The cluster keeps the URL {} sealed.", quoted(&sealed.shortened))
         }
         SettingsEvent::StandingRemoved(StandingRemoved { source, by }) => {
-            did(by, &format!("removed the standing of {source} at all telephone systems"))
+            did(by, &format!("made {source} an unknown source at all telephone systems"))
         }
         SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => {
             did(by, &format!("removed the name of the telephone system {}", shown(network)))

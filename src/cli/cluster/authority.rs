@@ -15,6 +15,8 @@ pub enum Authority {
     /// Create a new CA. The hosts then renew their certificates automatically
     Rotate(Asked),
     /// Stop trusting the older CAs. Refused while a host has a certificate from one
+    ///
+    /// Afterwards old join tokens stop working, and browsers and Prometheus need the new `ca.pem`.
     Retire(Asked),
 }
 

@@ -12,7 +12,8 @@ pub enum Command {
     List(List),
     /// Show a host: the health of its servers, its load, its pools, and what happens if it fails
     Show(figures::OfHost),
-    /// Start this host's virtual servers without a majority, also while Palisade itself does not run
+    /// Start this host's virtual servers without quorum. This works even if Palisade itself does
+    /// not run
     RunAlone(alone::Arguments),
     /// Show a host's CPUs, its memory and its five busiest processes
     Load(figures::OfHost),
@@ -22,10 +23,15 @@ pub enum Command {
     Include(membership::SetMode),
     /// Empty a host for maintenance: move each of its servers away between calls, and place no new
     /// ones there
+    ///
+    /// The drain continues after Ctrl-C. A drained host still receives replicas, and takes a
+    /// failover if no other host can.
     Drain(drain::Arguments),
     /// End the drain of a host, and move its virtual servers back between calls
     Undrain(drain::Arguments),
     /// Propose or make moves that balance the hosts and keep servers apart or together
+    ///
+    /// One run makes a limited number of moves, so repeat it until it proposes none.
     Balance(balance::Arguments),
     /// Remove a host from the cluster, even if it does not answer. This cannot be undone
     Remove(membership::Remove),

@@ -60,6 +60,11 @@ pub enum Command {
     /// `palisade server export pbx1 --out - | ssh other palisade server import -` copies a server
     /// to another cluster, and starts it. A machine is copied while it runs; its server gets a
     /// restore test, and stays stopped until a second pass with --update.
+    ///
+    /// If --switch-off is interrupted after the machine has left the network, repeat the command to
+    /// finish, or run `palisade server stop NAME` to go back. At the machine's own console, `touch
+    /// /run/palisade-move/back` starts its services again, and `touch /run/palisade-move/off`
+    /// powers it off.
     Import(Box<Import>),
 }
 
@@ -93,18 +98,20 @@ pub struct Import {
     /// Copy this running machine, as root or with sudo. It needs tar, find and ip
     #[arg(long, value_name = "USER@HOST", value_parser = OldMachine::parse, conflicts_with = "file", requires = "name")]
     from_ssh: Option<OldMachine>,
-    /// Apply the machine's changes and deletions to its stopped server, and start that unless the
-    /// machine still serves or has its address
+    /// Apply the machine's changes and deletions to its stopped server, and start the server unless
+    /// the machine still answers or holds its address
     #[arg(long, requires = "name", conflicts_with_all = FIRST_PASS_ONLY)]
     update: bool,
     /// With --from-ssh and --update: stop the machine's services for the last changes, and power it
-    /// off once the server has passed its check. Otherwise the machine serves again
+    /// off once the server has passed its health check. If it fails that, the machine's services
+    /// are started again
     #[arg(long, requires = "update", conflicts_with = "file")]
     switch_off: bool,
     /// With --from-ssh: leave this file or folder out, also in later passes. It can be repeated
     #[arg(long, value_name = "PATH", value_parser = record::parse_path, conflicts_with = "file")]
     exclude: Vec<String>,
-    /// With --from-ssh: only print what would come, what would not, and what would not work
+    /// With --from-ssh: only print what would be copied, what would be left out, and what would not
+    /// work
     #[arg(long, conflicts_with = "file")]
     dry_run: bool,
     /// The new server's name [default: the name in the export]

@@ -74,8 +74,12 @@ pub enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Run a restore test: boot a backup without a network, and check that it answers SIP as its
+    /// Run a restore test: boot a backup without a network, and see whether it answers SIP as its
     /// server did
+    ///
+    /// The test fails if the backup does not start, or if it does not answer although its server
+    /// did at the time of this backup or of an earlier one that is still kept. The exit code is
+    /// then 1.
     Check {
         #[command(flatten)]
         backup: Backup,
@@ -90,6 +94,9 @@ pub enum Command {
         out: Out,
     },
     /// Remove a backup
+    ///
+    /// Some backups never expire, and must be removed with this command: those that were found in a
+    /// repository or a pool, and those of a deleted server that --keep-last counts.
     Remove {
         /// The backup's id, or its first digits
         #[arg(value_parser = named)]
@@ -228,7 +235,7 @@ impl Backup {
                 let passed = of_server.iter().find(|other| has_check_state(other, &CheckState::Passed));
                 let other =
                     passed.map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
-                note(format!("it has failed its check{}", other.unwrap_or_default()));
+                note(format!("it has failed its restore test{}", other.unwrap_or_default()));
             }
         } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err(Failure::Refused(format!(

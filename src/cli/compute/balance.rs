@@ -30,7 +30,7 @@ const MOVES: Table<BalanceMove, 4> = Table {
 
 #[derive(Args)]
 pub struct Arguments {
-    /// Make the moves, each between its server's calls
+    /// Make the moves. Each one waits until its server has no calls
     #[arg(long)]
     apply: bool,
     /// With --apply: move a server after this time even if it has calls [default: 24h]

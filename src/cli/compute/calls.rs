@@ -79,7 +79,8 @@ enum Command {
         #[command(flatten)]
         host: Host,
     },
-    /// Show the SIP messages of a call or an account of a named system
+    /// Show the SIP messages of a call or an account at a telephone system of `palisade settings
+    /// endpoints`
     Trace {
         /// The telephone system's address
         #[arg(long, value_name = "ADDRESS")]
@@ -89,11 +90,12 @@ enum Command {
         #[command(flatten)]
         host: Host,
     },
-    /// Show or change how long calls are kept; fewer days erase older ones
+    /// Show or change how long calls are kept. Shortening the time erases the older calls
     Keep(Keep),
     /// Show or set the home country, and the response to toll fraud at a customer
     Fraud(Fraud),
-    /// Lift what toll fraud has stopped at a server, and take those destinations for usual
+    /// Allow the calls that toll-fraud protection has stopped at a server, and treat their
+    /// destinations as usual from now on
     Allow(NameArguments),
 }
 
@@ -105,8 +107,9 @@ struct Fraud {
     /// The country in which calls are domestic, such as DE; '' for none
     #[arg(long, value_name = "COUNTRY")]
     home_country: Option<String>,
-    /// observe only alerts; stop-new also stops calls to new costly destinations; enforce stops all
-    /// international and premium-rate calls; cluster follows the rule account-fraud
+    /// The response to toll fraud. observe only raises an alert; stop-new also stops calls to new
+    /// costly destinations; enforce stops all international and premium-rate calls; cluster follows
+    /// the rule account-fraud
     #[arg(long, requires = "customer", value_parser = ["off", "observe", "stop-new", "enforce", "cluster"], hide_possible_values = true)]
     mode: Option<String>,
     /// Countries that the customer's servers may always call, such as FR,AT; '' for none
@@ -130,7 +133,7 @@ struct Keep {
     /// Days to keep call records; 0 records nothing
     #[arg(long, value_name = "DAYS")]
     summary_days: Option<u16>,
-    /// The most data that each host keeps, such as 2G
+    /// The maximum size of the call records and messages on each host, such as 2G
     #[arg(long, value_parser = parse_size, conflicts_with = "partition")]
     size: Option<u64>,
     /// Output format
@@ -149,7 +152,8 @@ pub struct ListOptions {
     /// Only calls with a leg from or to this number, or a part of one
     #[arg(long)]
     number: Option<String>,
-    /// Only calls that were refused, got no response or were dropped; with a number or an account, also if only its leg was
+    /// Only calls that were refused, got no response or were dropped. With --number or --account,
+    /// also calls in which only that party's leg failed
     #[arg(long)]
     failed: bool,
     /// Only calls with bad audio
@@ -161,7 +165,7 @@ pub struct ListOptions {
     /// Only calls that began until this time, such as 1h or yesterday
     #[arg(long, value_name = "TIME", value_parser = when::end)]
     until: Option<Timestamp>,
-    /// The most calls; without it, 50 as text and 10,000 otherwise
+    /// List at most this many calls [default: 50 as text, 10,000 in other formats]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     limit: Option<u32>,
     /// Output format

@@ -53,6 +53,10 @@ pub enum Command {
         vps: Option<String>,
     },
     /// List the certificates, and whether each is in use
+    ///
+    /// The state `in_use` means that the server presents the certificate on port 5061. `installed`
+    /// means that the server has the files, but nothing answers on that port. `waiting` means that
+    /// the server does not run.
     List(List),
     /// Renew a certificate now, with a new key
     Renew(Order),
@@ -195,7 +199,7 @@ fn acme(
     print_name_value_rows(&[
         ("directory", plain(directory)),
         ("email", text_or_empty(shown.email.as_ref())),
-        ("proof", hook.unwrap_or_default() + "HTTP on port 80"),
+        ("challenge", hook.unwrap_or_default() + "HTTP on port 80"),
     ]);
     Ok(())
 }

@@ -133,7 +133,7 @@ fn print_added(added: &PartitionAdded, host: &Host) -> Result<(), Failure> {
         );
     }
     if !added.jobs.is_empty() {
-        println!("its server is copied by {}", plain(&added.jobs.join(" and ")));
+        println!("its server is covered by {}", plain(&added.jobs.join(" and ")));
     }
     added.notes.iter().for_each(|note| println!("{}", plain(note)));
     if let Some(server) = &added.server {

@@ -16,7 +16,7 @@ use crate::table::Table;
 use crate::{Failure, Format, Host, output, secret};
 
 const TABLE: Table<Dataset, 6> = Table {
-    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "CHECKED"],
+    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "RESTORE TESTS"],
     row: |dataset| {
         let counts = [
             (dataset.keep_last, "last"),
@@ -47,7 +47,7 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
         "POOL",
         "BACKUPS",
         "KEEPS",
-        "CHECKED",
+        "RESTORE TESTS",
         "REPOSITORY",
         "CLUSTER STATE",
         "VERIFIED",
@@ -91,6 +91,15 @@ pub enum Command {
     /// `palisade backup dataset add cloud --restic s3:https://s3.example.com/pbx --env-file
     /// keys.env` keeps the backups in a restic repository, which is created if needed. Its existing
     /// backups are listed, so a new cluster can restore them.
+    ///
+    /// Any --keep option replaces the default retention, so only the numbers that you give count. A
+    /// repository at a private address or without TLS must be in `outside.allow` on every host.
+    /// restic uses the `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` of the engine service.
+    ///
+    /// For S3, --env-file takes `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_DEFAULT_REGION`
+    /// and `AWS_SESSION_TOKEN`. For REST it takes `RESTIC_REST_USERNAME` and
+    /// `RESTIC_REST_PASSWORD`, for SFTP `SFTP_PRIVATE_KEY` (in Base64) and `SFTP_HOST_KEY`, and for
+    /// a private CA `CA_CERTIFICATE` (in Base64).
     Add {
         #[command(flatten)]
         dataset: NameArguments,
@@ -98,8 +107,8 @@ pub enum Command {
         /// the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
         on: Option<String>,
-        /// The pool for the backups, of the same kind as the servers' pools. With --restic it only
-        /// restores and tests them [default: the host's first]
+        /// The pool for the backups, of the same kind as the servers' pools. With --restic, the
+        /// pool is used only for restores and restore tests [default: the host's first]
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
         #[command(flatten)]
@@ -151,6 +160,11 @@ pub enum Command {
     },
     /// Read all data in a dataset's repository, and repair what can be repaired. The exit code is 1
     /// if damage is left
+    ///
+    /// If the alert names a corrupt file on a backup server, move that file out of the repository,
+    /// and run this again. Repair an append-only repository on its server, with `restic check
+    /// --read-data` and the `restic repair index` or `restic repair packs` that it advises. Never
+    /// run `restic repair snapshots`.
     Check(NameArguments),
     /// List the datasets
     List(List),

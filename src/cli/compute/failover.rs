@@ -13,9 +13,9 @@ const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
 #[derive(Args)]
 #[group(skip)]
 pub struct Failover {
-    /// With automatic, the job's servers fail over even if the defaults say manual. Manual (as for
-    /// a new job) and forced leave them as they are: only `server set` and `readiness defaults`
-    /// switch a failover off. A takeover loses all writes since the last recovery point
+    /// With automatic, the job's servers fail over even if the defaults say manual. The values
+    /// manual (the default) and forced change nothing; to switch failover off, use `server set` or
+    /// `readiness defaults`. A failover loses all writes since the last recovery point
     #[arg(long, value_name = "MODE", value_parser = ["automatic", "manual", "forced"])]
     failover: Option<String>,
     /// The largest RPO for an automatic failover, such as 1h; an older recovery point needs a
@@ -46,11 +46,11 @@ fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
 /// A job's failover, and what it can lose; `None` for a backup job.
 pub(super) fn describe(job: &Schedule) -> Option<String> {
     let cycle = format_seconds(u64::from(job.every_minutes) * 60);
-    let loss = format!("it loses what was written since the last copy, usually up to {cycle}");
+    let loss = format!("it loses what was written since the last recovery point, usually up to {cycle}");
     let limit = format_seconds(job.effective_max_age_seconds?);
     Some(match job.failover.as_ref()? {
         FailoverMode::Automatic => {
-            format!("automatic; {loss}, and waits for a person if that copy is older than {limit}")
+            format!("automatic; {loss}, and waits for a person if that is older than {limit}")
         }
         FailoverMode::Manual | FailoverMode::Forced => {
             format!("as the defaults or each server's own setting say; {loss}")

@@ -29,8 +29,11 @@ struct WithForwards {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Forward ports of an outside address to a virtual server. A telephone template restarts its
-    /// service to offer them, which ends its calls
+    /// Forward ports of an outside address to a virtual server. A telephone system from a template
+    /// then restarts its service, which ends its calls
+    ///
+    /// The outside ports must be unused by the hosts, and below 32768 at a host's address or below
+    /// 61000 at another. Other servers of the cluster must call the server's own address.
     Add {
         #[command(flatten)]
         forward: Ports,

@@ -32,13 +32,13 @@ pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
 
 fn safety(health: &Health) -> String {
     let gaps = listed(&[
-        (health.no_copy as u64, "has no copy", "have no copy"),
+        (health.no_copy as u64, "has no replica", "have no replica"),
         (health.not_failing_over as u64, "does not fail over", "do not fail over"),
         (health.no_backup as u64, "has no backup", "have no backup"),
     ]);
     match (health.safe, gaps.is_empty()) {
         (true, _) => "yes".to_owned(),
-        (false, true) => "no: a copy or a backup is late".to_owned(),
+        (false, true) => "no: a recovery point or a backup is late".to_owned(),
         (false, false) => format!("no: {gaps}"),
     }
 }
@@ -71,7 +71,7 @@ mod tests {
         assert_eq!([troubles(&well), safety(&well)], ["ok", "yes"]);
         assert_eq!(phones_and_calls(&well), ["3", "0"]);
         let ill = Health { down: 1, alerts: 2, unknown: 1, no_copy: 2, safe: false, ..well };
-        assert_eq!([troubles(&ill), safety(&ill)], ["1 down, 2 alerts", "no: 2 have no copy"]);
+        assert_eq!([troubles(&ill), safety(&ill)], ["1 down, 2 alerts", "no: 2 have no replica"]);
         assert_eq!(phones_and_calls(&ill), ["at least 3", "unknown"]);
     }
 }

@@ -69,7 +69,7 @@ fn print_host(own: &HostUsage) {
     let oldest = own.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
     rows.extend([
         ("if it dies", outlook(own)),
-        ("oldest copy", oldest.map(format_seconds).unwrap_or_default()),
+        ("oldest replica", oldest.map(format_seconds).unwrap_or_default()),
     ]);
     print_name_value_rows(&rows);
     if 0 < own.health.servers {
@@ -118,7 +118,7 @@ fn outlook(own: &HostUsage) -> String {
     let servers = health::listed(&[
         (fail_over as u64, "fails over", "fail over"),
         (need_a_person as u64, "needs a person", "need a person"),
-        (no_copy as u64, "has no copy", "have no copy"),
+        (no_copy as u64, "has no replica", "have no replica"),
     ]);
     match (keeps_majority, servers.is_empty()) {
         (true, true) => "no server stops".to_owned(),
@@ -141,6 +141,6 @@ mod tests {
         (own.booked_memory_bytes, own.bookable_memory_bytes) = (1 << 30, Some(4 << 30));
         own.if_it_dies =
             HostOutlook { keeps_majority: true, fail_over: 27, no_copy: 1, ..HostOutlook::default() };
-        assert_eq!((TABLE.row)(&own)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no copy"]);
+        assert_eq!((TABLE.row)(&own)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no replica"]);
     }
 }

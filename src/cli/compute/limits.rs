@@ -17,16 +17,18 @@ pub(super) const OPTIONS: [&str; 7] =
 #[group(skip)]
 pub(super) struct Limits {
     /// The disk limit of a container, such as 10G; 0 for as much as its pool can spare. For a VM,
-    /// the size to which its disk grows at its next start
+    /// the size to which its disk grows at its next start. On btrfs, give a database twice its
+    /// size, since overwritten parts of a file can still count
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     disk: Option<u64>,
-    /// The most processes and threads of a container; 0 for the default, 4096
+    /// The maximum number of processes and threads of a container; 0 for the default, 4096
     #[arg(long, value_name = "N")]
     processes: Option<u32>,
     /// The swap that a container may use, such as 512M or 0; `default` for half of its memory
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     swap: Option<Amount<u64>>,
-    /// The server's disk I/O limit in MB/s, for reads and writes each; 0 for no limit
+    /// The server's disk I/O limit in MB/s, for reads and writes each; 0 for no limit. It has no
+    /// effect on ZFS
     #[arg(long, value_name = "N")]
     io_mbps: Option<u32>,
     /// Each interface's bandwidth limit in Mbps, in each direction; 0 for no limit

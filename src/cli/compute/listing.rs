@@ -32,11 +32,12 @@ pub struct Arguments {
     /// Only the servers in this state
     #[arg(long, value_parser = PossibleValuesParser::new(ServerState::WORDS))]
     state: Option<String>,
-    /// Only these servers. One is in trouble if it is down, fails, or has an alert or bad calls
+    /// Only these servers. `trouble` means that a server is down, fails, or has an alert or bad
+    /// calls; `no-copy`, that it has no replica
     #[arg(long, value_name = "WHICH", value_parser = ["trouble", "down", "no-copy", "no-backup", "stopped"])]
     only: Option<String>,
-    /// The sort key; the smallest value, newest recovery point or backup, or worst health comes
-    /// first
+    /// The sort key; `copy` is the age of the newest recovery point. The smallest value or the
+    /// worst health comes first
     #[arg(long, value_name = "KEY", value_parser = SORT_KEYS)]
     sort: Option<String>,
     /// Reverse the order

@@ -76,19 +76,19 @@ pub enum Command {
         /// Up to three name servers for the network's guests; '' for those of their host
         #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
         dns: Option<Vec<String>>,
-        /// Whether guests reach other networks under their host's address
+        /// Whether guests reach other networks through NAT, with their host's address
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         nat: Option<String>,
-        /// Join the hosts' bridges by tunnels. For your own bridge: whether the hosts share a
-        /// switch
+        /// Whether the network spans the hosts. Bridges that the hosts create are then joined by
+        /// tunnels. For a bridge of your own, on says that the hosts share a switch
         #[arg(long, value_parser = ["on", "off"], group = "changes")]
         span: Option<String>,
-        /// What keeps a replicated server on the network. gateway: it stays while the gateway's
-        /// frames reach its host, whatever happens to Palisade. majority: its host self-fences on
-        /// losing the majority and its standbys
+        /// How a replicated server is fenced. gateway: it stays on the network as long as its host
+        /// hears the gateway, even if Palisade stops. majority: it leaves the network when its host
+        /// has lost both quorum and the hosts with its replicas
         #[arg(long, value_parser = ["gateway", "majority"], group = "changes")]
         fence: Option<String>,
-        /// Close again what --reach has opened
+        /// Remove these entries of --reach
         #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
         stop_reaching: Vec<Opening>,
         #[command(flatten)]
@@ -146,15 +146,15 @@ pub struct Add {
     /// Up to three name servers for the network's guests [default: those of their host]
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
     dns: Option<Vec<String>>,
-    /// Let guests reach other networks under their host's address. Only for a network whose
-    /// bridge the hosts create
+    /// Let guests reach other networks through NAT, with their host's address. Only for a network
+    /// whose bridge the hosts create
     #[arg(long)]
     nat: bool,
     /// Put the servers' ports into this VLAN of --bridge, which must filter by VLAN
     #[arg(long, value_name = "N")]
     vlan: Option<u16>,
-    /// The provider routes the range to a host. Each host routes the addresses of its servers, and
-    /// all of them are usable
+    /// Use this if your data centre routes the range to a host. Each host then routes the addresses
+    /// of its servers, and all of them are usable
     #[arg(long)]
     routed: bool,
     #[command(flatten)]
@@ -421,10 +421,12 @@ fn print_following(network: &VpsNetwork) {
 
 fn print_fence(network: &VpsNetwork) {
     if network.fence == Fence::Gateway {
-        println!("a copied server stays on the network while its host hears the gateway");
+        println!("a replicated server stays on the network while its host hears the gateway");
     } else if network.fence == Fence::Majority {
         let why = if network.single_gateway { "" } else { "it has no single gateway, so " };
-        println!("{why}a copied server leaves the network when its host loses the majority and its standbys");
+        println!(
+            "{why}a replicated server leaves the network when its host loses the majority and its standbys"
+        );
     }
     for (reached, words) in [(Some(true), "the gateway answers at"), (None, "not known whether phones reach")]
     {

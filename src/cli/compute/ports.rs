@@ -35,18 +35,20 @@ const VISITS: Table<VisitedPort, 3> = Table {
 pub struct Arguments {
     #[command(flatten)]
     vps: NameArguments,
-    /// Open these ports to the sources of --from, and to no others than were named before, such as
-    /// 22,443 or 69/udp or 8000-8099/tcp. A port without a protocol means both
+    /// Open these ports to the sources of --from, such as 22,443 or 69/udp or 8000-8099/tcp. A port
+    /// without a protocol means TCP and UDP. Sources that were named before keep their access; a
+    /// port that was open to everybody is narrowed to the named sources
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
     open: Vec<String>,
     /// Close these ports; with --from, only for those sources
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
     close: Vec<String>,
     /// Networks such as 198.51.100.0/24, addresses, or `phones` for those from which a phone of
-    /// this server is registered [default: everybody]
+    /// this server is registered. `phones` does not admit an office whose first phone is still to
+    /// be provisioned [default: everybody]
     #[arg(long, value_name = "SOURCES", value_delimiter = ',', requires = "named")]
     from: Option<Vec<String>>,
-    /// Remove the rules of these ports, so that they count among the others
+    /// Remove the rules of these ports, so that --open-others or --close-others applies to them
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
     forget: Vec<String>,
     /// Close all ports that no rule names. SIP, RTP, ICMP and answers to the server always pass
@@ -129,7 +131,7 @@ fn print_visits(name: &str, visits: &VpsPortVisits) {
         println!("its phones are at {}", plain(&visits.phones.join(", ")));
     }
     if let Some(exposed) = exposed_in_words(name, visits) {
-        println!("strangers reach {exposed}");
+        println!("anyone can reach {exposed}");
     }
 }
 
@@ -173,7 +175,7 @@ pub(super) fn rows(vps: &Vps, visits: Option<&VpsPortVisits>) -> Vec<(&'static s
         OtherPorts::Other(_) => {}
     }
     let exposed = visits.and_then(|visits| exposed_in_words(&vps.name, visits));
-    vec![("ports", parts.join("; ")), ("strangers reach", exposed.unwrap_or_default())]
+    vec![("ports", parts.join("; ")), ("anyone reaches", exposed.unwrap_or_default())]
 }
 
 /// Says of a new server that it has no open port, before its owner looks for the fault elsewhere.

@@ -37,7 +37,7 @@ const HOST_TABLE: Table<HostCapacity, 6> = Table {
 #[derive(Args)]
 #[group(id = "quotas", multiple = true)]
 pub struct Quotas {
-    /// The most virtual servers
+    /// The maximum number of virtual servers
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     servers: Option<Amount<u64>>,
     /// The memory of all servers together, such as 16G
@@ -49,19 +49,19 @@ pub struct Quotas {
     /// The disks and snapshots of all servers together, such as 200G. A new server without --disk gets 10G
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     disk: Option<Amount<u64>>,
-    /// The most IP addresses of all servers together
+    /// The maximum number of IP addresses of all servers together
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     addresses: Option<Amount<u64>>,
-    /// The most users
+    /// The maximum number of users
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     users: Option<Amount<u64>>,
-    /// The most custom roles
+    /// The maximum number of custom roles
     #[arg(long, value_name = "N", value_parser = Amount::<u64>::number)]
     roles: Option<Amount<u64>>,
-    /// The most processes and threads of each container
+    /// The maximum number of processes and threads of each container
     #[arg(long, value_name = "N", value_parser = Amount::<u32>::number)]
     processes: Option<Amount<u32>>,
-    /// The most swap of each container, such as 512M or 0
+    /// The maximum swap of each container, such as 512M or 0
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     swap: Option<Amount<u64>>,
     /// Each server's disk I/O limit in MB/s, for reads and writes each

@@ -16,7 +16,7 @@ use crate::{Failure, Format, Host, output};
 const MAX_NAMED: usize = 8;
 
 const HOSTS: Table<HostReadiness, 5> = Table {
-    headings: ["IF IT DIES", "FAIL OVER", "NEED A PERSON", "NO COPY", "LOST AT MOST"],
+    headings: ["IF IT DIES", "FAIL OVER", "NEED A PERSON", "NO REPLICA", "LOST AT MOST"],
     row: |host| {
         let lost = match host.loss_seconds {
             _ if !host.no_copy.is_empty() => "all since the last backup".to_owned(),
@@ -41,8 +41,11 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show or change the defaults for replication, failover and backups, which a server's settings
-    /// or jobs override
+    /// Show or change the defaults for replication, failover and backups. A server's own settings
+    /// override them
+    ///
+    /// A change applies to existing servers too. `--copy-every off` also removes the recovery
+    /// points that the defaults have made. Your own jobs run in addition to the defaults.
     Defaults(Defaults),
 }
 
@@ -57,8 +60,8 @@ struct Defaults {
     /// The dataset in which each server is backed up every day, or off
     #[arg(long, value_name = "DATASET")]
     backup: Option<String>,
-    /// The interval between restore tests of each server's backups, such as 30d; or off, which also
-    /// ends the checks of repositories
+    /// The interval between restore tests of each server's backups, such as 30d, up to 45d; or off,
+    /// which also ends the daily verification of repositories
     #[arg(long, value_name = "TIME")]
     prove_every: Option<String>,
     /// Only show what would change
@@ -93,7 +96,7 @@ fn print_answer(answer: &Readiness) {
     println!("");
     print_name_value_rows(&[
         ("backups", backups_in_words(&answer.backups)),
-        ("proven", proofs_in_words(&answer.backups)),
+        ("tested", proofs_in_words(&answer.backups)),
         ("alerts", alerts_in_words(&answer.alerts)),
         ("defaults", defaults_in_words(&answer.defaults)),
     ]);
@@ -139,7 +142,7 @@ fn proofs_in_words(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
     let proven = Vec::from_iter(proofs.iter().filter_map(|own| Some((own.proven_at.as_ref()?, &own.name))));
     match proven.iter().min_by_key(|(at, _)| &at.0) {
         _ if proofs.is_empty() => String::new(),
-        None => "no backup was restored and booted yet".to_owned(),
+        None => "no backup has had a restore test yet".to_owned(),
         Some((at, name)) => format!(
             "{} of {}; longest ago {}, at {}",
             proven.len(),
@@ -154,10 +157,10 @@ fn alerts_in_words(alerts: &AlertReadiness) -> String {
     let proof = alerts
         .mail_accepted_at
         .as_ref()
-        .map_or("not proven".to_owned(), |at| format!("last accepted {}", format_time(at)));
+        .map_or("none accepted yet".to_owned(), |at| format!("last accepted {}", format_time(at)));
     let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
         .then(|| format!("mailed to {} ({proof})", named(&alerts.addresses)));
-    let proof = if alerts.webhook_accepted_at.is_some() { "" } else { " (not proven)" };
+    let proof = if alerts.webhook_accepted_at.is_some() { "" } else { " (none accepted yet)" };
     let ways = Vec::from_iter(
         mail.into_iter().chain(alerts.has_webhook.then(|| format!("sent to the webhook{proof}"))),
     );
@@ -173,16 +176,16 @@ fn defaults_in_words(defaults: &SafetyDefaults) -> String {
         return "none yet; the safe ones come once all hosts are upgraded".to_owned();
     }
     let copies = if defaults.copy_every == "off" {
-        "no copies".to_owned()
+        "no replication".to_owned()
     } else {
-        format!("a copy every {}", defaults.copy_every)
+        format!("replication every {}", defaults.copy_every)
     };
     let backups =
         defaults.backup.as_ref().map_or("no backups".to_owned(), |name| format!("a daily backup in {name}"));
     let proofs = if defaults.prove_every == "off" {
-        "no proofs".to_owned()
+        "no restore tests".to_owned()
     } else {
-        format!("a proof every {}", defaults.prove_every)
+        format!("a restore test every {}", defaults.prove_every)
     };
     plain(&format!("{copies}, {} failover, {backups}, {proofs}", defaults.failover))
 }
@@ -232,15 +235,16 @@ fn print_effect(effect: &DefaultsEffect, verb: &str) {
     let changes = [
         (
             &effect.copied,
-            "be copied to another host, and with three hosts leave the network while their own is cut off from the others",
+            "be replicated to another host, and with three hosts leave the network while their own is cut \
+             off from the others",
         ),
         (&effect.failing_over, "fail over where there are three hosts"),
         (&effect.backed_up, "be backed up"),
-        (&effect.proven, "have a backup restored and booted now and then"),
-        (&effect.no_longer_copied, "lose their copies on other hosts"),
+        (&effect.proven, "get regular restore tests of their backups"),
+        (&effect.no_longer_copied, "lose their replicas on other hosts"),
         (&effect.no_longer_failing_over, "no longer fail over"),
         (&effect.no_longer_backed_up, "no longer be backed up"),
-        (&effect.no_longer_proven, "no longer have their backups proven"),
+        (&effect.no_longer_proven, "no longer get restore tests"),
     ];
     for (names, what) in changes.iter().filter(|(names, _)| !names.is_empty()) {
         println!("these servers {verb} {what}: {}", named(names));

@@ -111,9 +111,9 @@ fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     if let Some(seconds) = link.first_copy_seconds {
         let longer = cycle_seconds
             .filter(|cycle| *cycle < seconds)
-            .map(|cycle| format!("; the cycle is only {}", format_seconds(cycle)));
+            .map(|cycle| format!("; the interval is only {}", format_seconds(cycle)));
         println!(
-            "a full copy of {} needs about {}{}",
+            "a full replication of {} needs about {}{}",
             format_bytes(link.first_copy_bytes),
             format_seconds(seconds),
             longer.unwrap_or_default()

@@ -85,7 +85,7 @@ fn fate_in_words(own: &ServerSurvival) -> String {
         SurvivalFate::NeedsPerson => {
             format!("a person can start it on {to}, without the last {age} ({reason})")
         }
-        SurvivalFate::SwitchedOff => format!("{to} has a copy that is {age} old"),
+        SurvivalFate::SwitchedOff => format!("{to} has a recovery point that is {age} old"),
         SurvivalFate::NoCopy => "no other host can start it".to_owned(),
         SurvivalFate::Other(_) => String::new(),
     }
@@ -108,7 +108,7 @@ fn fence_in_words(vps: &Vps) -> String {
 pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
     let own = &vps.safety;
     let settings = [
-        ("copy every", own.copy_every.as_str()),
+        ("replication every", own.copy_every.as_str()),
         ("failover", own.failover.as_str()),
         ("backup", &own.backup),
     ];
@@ -123,13 +123,13 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
         ("if its host dies", survival.map(fate_in_words).unwrap_or_default()),
         ("fence", fence_in_words(vps)),
         ("standbys find", asked.unwrap_or_default()),
-        ("backup proven", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
+        ("backup tested", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
         (
             "own safety",
             plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),
         ),
         ("apart from", plain(&own.apart_from.join(", "))),
         ("together with", plain(&own.together_with.join(", "))),
-        ("copied", copied.unwrap_or_default()),
+        ("replicated", copied.unwrap_or_default()),
     ]
 }

@@ -88,7 +88,7 @@ const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
             format_millis(task.duration_ms),
         ]
     },
-    empty: "no server had to be copied",
+    empty: "no server had to be sent",
 };
 
 /// When a job runs, and what it copies.
@@ -131,7 +131,7 @@ pub(super) fn parse_interval_minutes(typed: &str) -> Result<u16, String> {
     let minutes = Some(seconds(typed)?)
         .filter(|seconds| seconds % 60 == 0)
         .and_then(|seconds| (seconds / 60).try_into().ok());
-    minutes.ok_or_else(|| "not a cycle, such as 1h, 4h or 24h".to_owned())
+    minutes.ok_or_else(|| "not a valid interval, such as 1h, 4h or 24h".to_owned())
 }
 
 #[derive(Subcommand)]
@@ -163,8 +163,9 @@ pub enum Command {
         /// The interval between runs, such as 4h
         #[arg(long, value_name = "TIME", value_parser = parse_interval_minutes)]
         every: Option<u16>,
-        /// Another target or `auto`, for a replication job. The former one keeps each server's
-        /// recovery points until this one has one
+        /// The new target host of a replication job, or `auto`. A full transfer to it starts at
+        /// once, and the former target keeps a server's replica until the new one has a recovery
+        /// point
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
         /// Another dataset, for a backup job
@@ -350,16 +351,16 @@ fn print_run(run: &Run, tasks: &[VpsTask]) {
     let routine =
         run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());
     if 0 < routine {
-        println!("{} copied without a listed task", counted(routine as u64, "server was", "servers were"));
+        println!("{} sent without a listed task", counted(routine as u64, "server was", "servers were"));
     }
     if routine == 0 || !tasks.is_empty() {
         COPY_TASK_TABLE.print_text(tasks);
     }
     for task in tasks {
         let check = task.check.as_ref().map(|check| match check.state {
-            CheckState::Passed => "its copy passed the check".to_owned(),
+            CheckState::Passed => "its restore test passed".to_owned(),
             CheckState::Failed => {
-                format!("its copy failed the check: {}", problem_text(check.problem.as_ref()))
+                format!("its restore test failed: {}", problem_text(check.problem.as_ref()))
             }
             CheckState::Running | CheckState::Other(_) => String::new(),
         });
@@ -403,10 +404,10 @@ fn format_next_run(job: &Schedule) -> String {
 
 fn format_warnings(job: &Schedule) -> String {
     let all = [
-        (job.without_servers && job.at_site.is_empty() && !job.follows_defaults, "it has no server to copy"),
+        (job.without_servers && job.at_site.is_empty() && !job.follows_defaults, "it has no servers"),
         (!job.at_site.is_empty(), "it leaves out the servers that a site runs"),
         (job.slow_link, "the link is under 25 Mbps"),
-        (job.cycle_too_short, "the cycle is shorter than a run"),
+        (job.cycle_too_short, "the interval is shorter than a run"),
     ];
     all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect::<Vec<_>>().join(", ")
 }

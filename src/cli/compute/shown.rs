@@ -59,17 +59,17 @@ pub(super) const SERVER_TABLE: Table<Vps, 12> = Table {
 };
 
 pub(super) const POINT_TABLE: Table<Point, 9> = Table {
-    headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS", "SIZE", "CHECK"],
+    headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS", "SIZE", "RESTORE TEST"],
     row: |point| {
         let kept = match point.kind {
             PointKind::Replica => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
             PointKind::Backup => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
             PointKind::Snapshot => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
             PointKind::SentToSite => {
-                format!("base of the next copy to {}", text_or_empty(point.keeper.as_ref()))
+                format!("base of the next transfer to {}", text_or_empty(point.keeper.as_ref()))
             }
             PointKind::FromSite => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
-            PointKind::Base => "base of the next copy".to_owned(),
+            PointKind::Base => "base of the next transfer".to_owned(),
             PointKind::Deleted => "its state at its deletion".to_owned(),
             PointKind::Diverged | PointKind::Other(_) => "data left behind on a former host".to_owned(),
         };
@@ -199,13 +199,13 @@ fn copy_rows(vps: &Vps) -> Vec<(&str, String)> {
     let excluded = Some(&vps.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
     vec![
         ("replication", vps.replication_jobs.join(",")),
-        ("copied to", format_copy_hosts(vps).unwrap_or_default()),
+        ("replicated to", format_copy_hosts(vps).unwrap_or_default()),
         (
-            "copied to sites",
+            "replica at sites",
             vps.recovery.as_ref().map(|own| plain(&own.copied_to_sites.join(", "))).unwrap_or_default(),
         ),
         ("recovery point", vps.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
-        ("last drill", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
+        ("replica tested", vps.drilled_at.as_ref().map(format_time).unwrap_or_default()),
         ("backup", vps.backup_jobs.join(",")),
         ("left out of backups", text_or_empty(excluded)),
     ]
@@ -352,7 +352,10 @@ pub(super) fn wait_and_print_location(host: &Host, task: &VpsTask) -> Result<(),
     if task.kind == TaskKind::Restore && vps.network.is_some() {
         match [&vps.replication_jobs[..], &vps.backup_jobs].concat().join(",") {
             none if none.is_empty() => {
-                println!("no job copies it; it takes the place of its original in jobs once that is deleted")
+                println!(
+                    "no job replicates it or backs it up; it takes the place of its original in jobs once \
+                     that is deleted"
+                )
             }
             jobs => println!("its jobs: {jobs}"),
         }

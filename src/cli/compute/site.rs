@@ -100,10 +100,12 @@ impl SiteArguments {
 #[derive(Args)]
 #[group(skip)]
 pub struct Terms {
-    /// The most space for the source's replicas, such as 500G; 0, the initial value, means no limit
+    /// The maximum space for the source's replicas, such as 500G; 0, the initial value, means no
+    /// limit
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
     quota: Option<u64>,
-    /// Keep the first recovery point of each day for N days, whatever the source asks; initially 7
+    /// Keep the first recovery point of each day for N days, even if the source asks to remove it;
+    /// initially 7
     #[arg(long, value_name = "N")]
     keep_days: Option<u16>,
 }
@@ -134,7 +136,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let form = PostSite { name: name.clone(), invitation: secret::read("invitation", None)? };
             submit(host, "POST", "/sites", &form)?;
             println!(
-                "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` copies there"
+                "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` \
+                 replicates there"
             );
         }
         Command::List(List { format, host }) => shown::print_sites(host, *format)?,
@@ -164,7 +167,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             match send_empty::<SiteRemoval>(&site.host, "DELETE", &path)?.points_kept {
                 0 => println!("removed the site {name}"),
                 kept => println!(
-                    "{name} can send no more copies; it stays listed with {}, until `palisade site remove {name} --with-points`",
+                    "{name} can no longer replicate here; it stays listed with {}, until \
+                     `palisade site remove {name} --with-points`",
                     counted(kept as u64, "recovery point", "recovery points")
                 ),
             }

@@ -13,6 +13,10 @@ use crate::{Failure, Host};
 #[derive(Subcommand)]
 pub enum Command {
     /// Take a snapshot of a virtual server. `palisade server points` lists its snapshots
+    ///
+    /// If a running container has the program /etc/palisade/snapshot-hook, it is run as root with
+    /// the argument `before` and then with `after` around every snapshot, by default for at most 30
+    /// seconds. A failed `after` is repeated until it succeeds.
     Snapshot {
         #[command(flatten)]
         target: VpsWaitArguments,

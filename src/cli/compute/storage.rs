@@ -105,10 +105,10 @@ pub enum Command {
         #[arg(long, value_name = "SIZE", value_parser = parse_size)]
         to: u64,
     },
-    /// Read all of a pool and repair it from good copies, while its servers run
+    /// Read all data of a pool and repair it from its mirror, while its servers run
     ///
-    /// It also mirrors what lies on one disk only, and makes room for metadata. A pool that Palisade
-    /// has made gets this each month by itself.
+    /// A scrub also mirrors data that is on one disk only, and makes room for metadata. A pool that
+    /// Palisade has made is scrubbed automatically every month.
     Scrub {
         #[command(flatten)]
         pool: PoolArguments,

@@ -60,24 +60,26 @@ pub enum Command {
         all_of: Option<String>,
         #[command(flatten)]
         caller: Caller,
-        /// The host with the recovery point [default: of the hosts with room, the one with the
-        /// newest]
+        /// The host that takes the server over [default: among the hosts with room, the one with
+        /// the newest recovery point]
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
-        /// Go on from this recovery point, and leave later writes behind [default: the newest data]
+        /// Start from this recovery point, without the writes that came after it [default: the
+        /// newest data]
         #[arg(long, value_name = "ID")]
         point: Option<String>,
         /// A note for the audit log
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// Do not wait until the server's unreachable host is certain to have self-fenced
+        /// Do not wait for the end of the lease, after which the unreachable host is certain to
+        /// have fenced the server
         #[arg(long, requires = "i_know_the_source_is_off")]
         force: bool,
         /// Confirm --force. If the server's current host is still on, the server runs on two hosts
         #[arg(long, requires = "force")]
         i_know_the_source_is_off: bool,
     },
-    /// Run a restore test: boot the newest recovery point without a network, to check that a
+    /// Run a restore test: boot the newest recovery point without a network, to show that a
     /// takeover would work
     Drill {
         #[command(flatten)]
@@ -226,7 +228,7 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
     let name = plain(&vps.name);
     println!("to go back with all new data: palisade server failback {name}");
     if let Some(hosts) = shown::format_copy_hosts(&vps) {
-        println!("its next copies go to {hosts}");
+        println!("it is now replicated to {hosts}");
     } else {
         println!("to protect it meanwhile: palisade server set {name} --copy-every 5m");
     }
@@ -241,7 +243,7 @@ pub(super) fn print_test_boot_result(task: &VpsTask) {
         "stayed up, but answered no SIP on port 5060"
     };
     let (name, host) = (tasks::server_name(task), plain(&task.host.name));
-    println!("a copy of {name} started on {host} in isolation and {sip}; the copy is removed");
+    println!("in a restore test, {name} started on {host} in isolation and {sip}");
     if task.answers_strangers == Some(false) {
         println!(
             "attention: it answered no request from outside its subnet; check that its firewall lets the phones in on eth0"

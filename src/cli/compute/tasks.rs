@@ -315,7 +315,7 @@ pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
             Err(anyhow!("task {id} was cancelled by {}", text_or_empty(task.cancelled_by.as_ref())).into())
         }
         _ if task.kind == TaskKind::Drill => {
-            Err(anyhow!("the check of {} failed: {problem}", server_name(task)).into())
+            Err(anyhow!("the restore test of {} failed: {problem}", server_name(task)).into())
         }
         _ if task.kind == TaskKind::Rollback => Err(anyhow!("task {id} failed: {problem}").into()),
         (_, Some(VpsProblemCode::Invalid)) => Err(Failure::Usage(problem)),

@@ -21,7 +21,7 @@ pub struct Arguments {
     /// Read that account's password from standard input
     #[arg(long, requires = "account")]
     password_stdin: bool,
-    /// Use the account of the templates asterisk and kamailio again
+    /// Go back to the test account that the templates asterisk and kamailio provide
     #[arg(long, conflicts_with = "account")]
     template: bool,
     /// Make no test calls to this server, and forget its account
@@ -106,6 +106,6 @@ pub(super) fn rows(host: &Host, vps: &Vps) -> Vec<(&'static str, String)> {
             account.map(|(name, echo)| plain(&format!("{name}, echo at {echo}"))).unwrap_or_default(),
         ),
         ("test call", calls.last.map_or_else(|| without_call.to_owned(), in_words)),
-        ("test call to a copy", calls.last_of_copy.map(in_words).unwrap_or_default()),
+        ("call in restore test", calls.last_of_copy.map(in_words).unwrap_or_default()),
     ]
 }

@@ -57,7 +57,7 @@ pub enum Command {
         #[command(flatten)]
         servers: Servers,
     },
-    /// Stop virtual servers between calls, and start them again
+    /// Restart virtual servers, each one when it has no calls
     Restart {
         #[command(flatten)]
         idle: Gap,
@@ -66,6 +66,9 @@ pub enum Command {
     },
     /// Run a command in a container, or in a VM with a guest agent. Its input, output and exit code
     /// pass through
+    ///
+    /// In a VM the command cannot be interactive, and its input and output may each have up to 16
+    /// MiB. Users of the host can see the arguments, so give passwords on standard input.
     Exec {
         #[command(flatten)]
         target: exec::Arguments,
@@ -73,8 +76,8 @@ pub enum Command {
         #[arg(last = true, required = true, value_name = "COMMAND")]
         command: Vec<String>,
     },
-    /// Run a command in many servers, each between its calls. A server in which it fails is rolled
-    /// back, and the batch stops
+    /// Run a command in many servers, in each one when it has no calls. A server in which it fails
+    /// is rolled back, and the batch stops
     Update(super::updates::Arguments),
     /// List the batches of updates, or follow one, cancel it, or show a server's output
     Updates(super::updates::Show),
@@ -116,6 +119,9 @@ pub enum Command {
         options: calls::QualityOptions,
     },
     /// List the phones that are registered at a server, or have lapsed in the last 24 hours
+    ///
+    /// The number of phones is `unknown` if they use TLS and the server does not mirror SIP over
+    /// HEP, or if the host has not yet watched long enough to see every phone register.
     Phones {
         #[command(flatten)]
         vps: NameArguments,
@@ -127,8 +133,16 @@ pub enum Command {
         format: Format,
     },
     /// Show CPU, memory, disk, traffic, phones and calls of a server over time
+    ///
+    /// The history follows a server that is moved or taken over. Backups do not contain it.
     History(figures::History),
     /// Copy a file or a folder into a server, out of it, or out of a container's snapshot or backup
+    ///
+    /// Folders are merged, a replaced file keeps its owner and mode, and an interrupted transfer
+    /// changes nothing. A VM needs `sh`, `tar` and room in /var/tmp.
+    ///
+    /// Restore Asterisk's voicemail into a folder that does not exist yet, since old messages would
+    /// replace new ones with the same number.
     Cp(copy::Arguments),
     #[command(flatten)]
     Snapshots(snapshots::Command),
@@ -151,9 +165,12 @@ pub enum Command {
     /// Forward ports of an outside address to a virtual server
     #[command(subcommand)]
     Forward(forwards::Command),
-    /// Show or change who may reach which port of a server, and show who has done so
+    /// Show or change who may connect to each port of a server, and show who has connected
     Ports(ports::Arguments),
     /// Register at a telephone system, call its echo, and show set-up time, audio and MOS
+    ///
+    /// The call uses SIP over UDP and G.711 without encryption. It enters at the server's port on
+    /// its host, so it tests no switch, router or carrier. The exit code is 1 if it fails.
     TestCall(test_call::Arguments),
     /// Change the MAC address of a virtual server's first interface
     Mac {
@@ -358,19 +375,20 @@ const CHANGES: [&str; 16] = [
 #[derive(Args)]
 #[group(skip)]
 struct Changes {
-    /// home stops only international and premium-rate calls. off stops all SIP with carriers,
-    /// emergency calls too; a clone beside its original starts with off
+    /// Whether the server may use its trunks. home stops only international and premium-rate calls.
+    /// off stops all SIP with carriers, emergency calls too; a clone beside its original starts
+    /// with off
     #[arg(long, value_name = "on|home|off", value_parser = ["on", "home", "off"], hide_possible_values = true)]
     trunks: Option<String>,
-    /// The country in which its calls are domestic, such as DE; '' for the customer's, a learned
-    /// one, or the cluster's
+    /// The country in which its calls are domestic, such as DE; '' to use the customer's country,
+    /// or else one learned from the calls, or else the cluster's
     #[arg(long, value_name = "COUNTRY")]
     home_country: Option<String>,
     /// Other countries that count as domestic, such as FR,AT; '' for none
     #[arg(long, value_name = "COUNTRIES")]
     always_call: Option<String>,
-    /// What it puts before the numbers that it sends to its carriers, such as 002345; '' for none.
-    /// Answered calls teach it too
+    /// The prefixes that the server puts before the numbers that it sends to its carriers, such as
+    /// 002345; '' for none. Palisade also learns them from answered calls
     #[arg(long, value_name = "PREFIXES")]
     trunk_prefix: Option<String>,
     /// Give the server, with its snapshots and backups, to this customer
@@ -405,8 +423,8 @@ struct Changes {
     /// cluster's setting
     #[arg(long, value_name = "RULE=MODE", value_parser = parse_rule_and_mode)]
     rule: Vec<(String, String)>,
-    /// Block a source after N failed SIP registrations a minute at this server; 0 uses the
-    /// cluster's setting
+    /// Block a source after N failed authentications a minute at this server; 0 uses the cluster's
+    /// setting
     #[arg(long, value_name = "N")]
     bad_registrations_per_minute: Option<u32>,
     /// Remove an address of --allow-address. It can be repeated

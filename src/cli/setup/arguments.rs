@@ -16,8 +16,8 @@ const FIRST: &str = "On the first host";
 pub struct Arguments {
     #[command(flatten)]
     pub(super) given: Box<Given>,
-    /// Ask nothing, and move the stopped host in this folder into place: a folder of `palisade
-    /// cluster init`, or /etc/palisade of an older installation
+    /// Ask nothing, and install the configuration, keys and data in this folder: one that `palisade
+    /// cluster init` has made, or /etc/palisade of an older installation. That host must be stopped
     #[arg(long, value_name = "DIR", conflicts_with = "Given")]
     pub(super) from: Option<PathBuf>,
     /// Port of this host's console
@@ -37,8 +37,9 @@ pub(super) struct Given {
     /// Start a new cluster
     #[arg(long, conflicts_with_all = ["join", "join_file"])]
     pub new: bool,
-    /// Join a cluster: the address of one of its hosts, and tokens, of which one is consumed. Other
-    /// users of the machine can see them
+    /// Join a cluster, with the value that its first host has printed: an address and join tokens,
+    /// of which this host uses one. Other users of the machine can see the value, which --join-file
+    /// avoids
     #[arg(long, value_name = "ADDRESS,TOKEN")]
     pub join: Option<String>,
     /// File with the value of --join; - for standard input
@@ -47,7 +48,7 @@ pub(super) struct Given {
     /// Join as a witness: a small machine that gives two hosts their third vote, and runs nothing
     #[arg(long, conflicts_with = "new")]
     pub witness: bool,
-    /// Ask nothing, even at a terminal, and leave out each part that has no option
+    /// Ask nothing, even at a terminal, and skip each step for which no option is given
     #[arg(long)]
     pub no_questions: bool,
     /// Name of this host [default: the machine's]

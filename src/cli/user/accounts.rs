@@ -36,6 +36,9 @@ pub enum Command {
     /// Change a user's role, customers, names or e-mail address
     Set(Edit),
     /// Lock a user out: end all sessions and revoke all tokens
+    ///
+    /// `palisade user activate` brings no session or token back. Users, links and tokens that this
+    /// user has made for others stay valid.
     Suspend(User),
     /// Let a suspended user sign in again
     Activate(User),

@@ -38,7 +38,8 @@ pub(crate) struct Arguments {
     /// Keep printing new records
     #[arg(long, conflicts_with = "until")]
     follow: bool,
-    /// Replace people, addresses and free text by pseudonyms that hold within this export
+    /// Replace people, addresses and free text by pseudonyms, which are consistent only within this
+    /// export
     #[arg(long)]
     pseudonymise: bool,
     #[command(flatten)]

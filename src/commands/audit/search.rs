@@ -25,7 +25,8 @@ pub(super) struct Search {
     /// prints it, or a log index
     #[arg(long, value_name = "T", value_parser = log::since)]
     since: Option<Until>,
-    /// End of the period, in the same forms; a day counts to its end, but today means last midnight
+    /// End of the period, in the same forms. A date includes that whole day, but `today` means the
+    /// start of today
     #[arg(long, value_name = "T", value_parser = log::until)]
     pub(super) until: Option<Until>,
     /// Only records with this result

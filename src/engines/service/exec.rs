@@ -39,7 +39,7 @@ impl Service {
         match self.places.of(vps) {
             _ if !self.is_machine(vps)? => Err(invalid("the server is no virtual machine of this host")),
             place if is_test_boot(&place) => {
-                Err(invalid("the server runs only for a test boot, which cannot be entered"))
+                Err(invalid("the server runs only for a restore test, which cannot be entered"))
             }
             place => Ok(place),
         }
@@ -58,7 +58,7 @@ impl Service {
             return Err(invalid("the server does not run; start it first"));
         };
         if is_test_boot(&place) {
-            return Err(invalid("the server runs only for a test boot, which takes no commands"));
+            return Err(invalid("the server runs only for a restore test, which takes no commands"));
         }
         let invocation = Invocation::new(exec, &Launch::read(&place.folder)?, &container.files()?)?;
         session.accept()?;

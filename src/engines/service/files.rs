@@ -37,7 +37,8 @@ use crate::volume::files::GuestFiles;
 const MAX_PATH_BYTES: usize = 4_095;
 /// The most levels of folders in a copy.
 const MAX_DEPTH: usize = 100;
-const MACHINES_NOT_SUPPORTED: &str = "single files cannot be read from a copy of a virtual machine; restore it as another server, and copy them from there";
+const MACHINES_NOT_SUPPORTED: &str = "single files cannot be read from a snapshot or backup of a virtual \
+    machine; restore it as another server, and copy them from there";
 
 impl Service {
     pub(super) fn download(

@@ -34,7 +34,8 @@ fn watch(places: &InstanceDirs, leases: &Leases, runs: &Runs) {
             runs.expect_end(vps);
             let started = Builder::new().spawn(move || {
                 let stop = guest.stop(grace);
-                tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out");
+                tracing::warn!(%vps, ?stop, "stopped a server whose lease has run out; it starts again once \
+                     Palisade runs here and has quorum");
             });
             stopping.extend(started.map(|stop| (vps, stop)));
         }

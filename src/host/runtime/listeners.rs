@@ -47,7 +47,8 @@ fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> 
         return Ok(());
     }
     let (started, ip) = (Instant::now(), address.ip());
-    tracing::warn!(address = %ip, key, "this machine does not have the address yet; waiting for it");
+    tracing::warn!(address = %ip, key,
+        "this machine does not have the address yet; waiting for it. Bring it up, or correct the key");
     supervisor::status(&format!("waiting for the address {ip} ({key})"));
     while !has_address(address) {
         ensure!(

@@ -69,7 +69,7 @@ impl<'a> Reloader<'a> {
         }
         host.handle.wake_tasks();
         for key in needing_a_restart(&self.text, &text) {
-            tracing::warn!(key, "a changed key needs a restart");
+            tracing::warn!(key, "a changed key needs a restart: run `systemctl restart palisade`");
         }
         Ok(())
     }

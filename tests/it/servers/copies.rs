@@ -48,7 +48,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     lab.refused(
         "replication add offsite --to host2 --every 1h --at 23:15",
         2,
-        "needs a cycle of two hours or more",
+        "needs an interval of two hours or more",
     );
     lab.refused("server takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
     // Paused, so that no slot falls into the test.
@@ -196,7 +196,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
 fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
     for (options, words) in [
         ("--dataset valut", "dataset: 'valut' is no dataset"),
-        ("--dataset vault --every 5h", "every: '5h' is no cycle"),
+        ("--dataset vault --every 5h", "every: '5h' is not a valid interval"),
         ("--dataset vault --at 25:00", "at: '25:00' is not a time of day such as 23:15"),
         ("--dataset vault --servers pbx9", "vps: 'pbx9' is no virtual server"),
     ] {

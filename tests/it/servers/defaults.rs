@@ -15,7 +15,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     let Some(mut lab) = Lab::bare(test) else { return };
     lab.add_pools_at(&READY, "--loop 1G", false);
     lab.run("server add own --host host2 --memory 64M --grace 1");
-    assert!(lab.run("customer add acme --template registrar").contains("copied by default_copies"));
+    assert!(lab.run("customer add acme --template registrar").contains("covered by default_copies"));
     wait_until("both servers would fail over", || {
         let hosts = lab.cluster.get(Host3, "/readiness")["hosts"].take();
         [&hosts[0]["fail_over"], &hosts[1]["fail_over"]] == [&json!(["acme-pbx"]), &json!(["own"])]

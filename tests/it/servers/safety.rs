@@ -150,7 +150,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
     lab.register_at("10.77.0.20");
     lab.run("backup dataset add vault --keep-last 1 --check");
     lab.run("backup job add nightly --dataset vault --servers pbx1");
-    assert!(lab.run("backup job run nightly").contains("pbx1: its copy passed the check"));
+    assert!(lab.run("backup job run nightly").contains("pbx1: its restore test passed"));
     fs::remove_file(lab.file("pbx1", "usr/bin/palisade")).unwrap();
     lab.refused(
         "backup job run nightly",

@@ -161,7 +161,7 @@ impl<'a> ComputeView<'a> {
 /// A wait for a host, and the same as a sentence.
 pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) {
     let sentence = match code {
-        WaitCode::OlderCopy => format!("host {host} removes an older copy first"),
+        WaitCode::OlderCopy => format!("host {host} removes an older recovery point first"),
         WaitCode::HostSilent | WaitCode::Other(_) => format!("host {host} does not answer"),
         WaitCode::EnginesSilent => format!("the engine service of host {host} does not answer"),
         WaitCode::LongLease => format!("Palisade has stopped on host {host}, which has taken a long lease"),

@@ -66,7 +66,7 @@ impl ComputeView<'_> {
                 TieKind::Source,
                 name,
                 format!(
-                    "the copies of the source {name}; `palisade site invite {name}` chooses another host"
+                    "the replicas of the source {name}; `palisade site invite {name}` chooses another host"
                 ),
             );
         }

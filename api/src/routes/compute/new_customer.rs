@@ -271,7 +271,9 @@ fn note_missing_job(lack: Option<CopiesLack>, is_backup: bool, rights: &Rights, 
         false => ("no replication job", NoteCode::NoReplicationJob),
     };
     match lack {
-        Some(CopiesLack::CopiesOff) => add_note(added, code, what, "the defaults say that copies are off"),
+        Some(CopiesLack::CopiesOff) => {
+            add_note(added, code, what, "the defaults say that replication is off")
+        }
         Some(CopiesLack::BackupsOff) => add_note(added, code, what, "the defaults say that backups are off"),
         Some(CopiesLack::NoOtherHost) => {
             add_note(added, NoteCode::NoOtherHost, what, "there is no other host with a pool");

@@ -140,7 +140,7 @@ fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
 }
 
 pub(super) fn parse_copy_every(typed: &str) -> Result<CopyEvery, ApiError> {
-    let advice = || format!("{} is no cycle; use a time such as 5m or 1h, or off", quoted(typed));
+    let advice = || format!("{} is not a valid interval; use a time such as 5m or 1h, or off", quoted(typed));
     CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 

@@ -51,7 +51,8 @@ fn parse_change(
 ) -> Result<DefaultsChange, ApiError> {
     let modes = [FailoverMode::Automatic, FailoverMode::Manual];
     let cycle = |typed: &str| {
-        let advice = || format!("{} is no cycle; use a time up to 45d, such as 7d, or off", quoted(typed));
+        let advice =
+            || format!("{} is not a valid interval; use a time up to 45d, such as 7d, or off", quoted(typed));
         CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
     };
     Ok(DefaultsChange {

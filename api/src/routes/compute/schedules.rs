@@ -189,7 +189,7 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
     }
     if let Some(typed) = form.at {
         if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
-            let reason = "a start time needs a cycle of two hours or more";
+            let reason = "a start time needs an interval of two hours or more";
             return Err(ApiError::invalid_field("at", reason)
                 .with(|problem| problem.rejection = Some(ProblemCode::InitialReplicationNotAllowed)));
         }
@@ -361,7 +361,8 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         (Some(to), None) => measure_to_host(&app, &servers, to).await?,
         (None, Some(site)) => {
             if find_site(&app.ports.reads.views(), call.rights()?, site)?.site.terms().is_some() {
-                let advice = format!("{} sends its copies here and keeps none; measure there", quoted(site));
+                let advice =
+                    format!("{} sends its replicas here and keeps none; measure there", quoted(site));
                 return Err(ApiError::invalid_field("to_site", advice));
             }
             (

@@ -84,7 +84,8 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
 
 /// The intervals that a schedule can have, in minutes. Each divides a day.
 pub const CYCLES: [u16; 11] = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1_440];
-pub(super) const NO_CYCLE: &str = "is no cycle; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
+pub(super) const NO_CYCLE: &str =
+    "is not a valid interval; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
 
 pub(super) fn check_cycle(field: &'static str, minutes: u16) -> Result<(), Refused> {
     let shown = || CopyEvery::Minutes(minutes).to_string();

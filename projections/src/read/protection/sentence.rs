@@ -74,7 +74,7 @@ impl Explanation<'_> {
             match row {
                 StandingRow::Pair(pair) => pairs.push((pair.system, row)),
                 StandingRow::Removal(removal) => sentences.push(format!(
-                    " Its standing was {}; it cannot become a business partner until {}.",
+                    " As a known source, it was {}; it cannot become a business partner until {}.",
                     row.why(),
                     moment(removal.until)
                 )),
@@ -82,8 +82,8 @@ impl Explanation<'_> {
         }
         sentences.extend(match pairs.as_slice() {
             [] => None,
-            [(system, row)] => Some(format!(" It has standing at {system} ({}).", row.why())),
-            many => Some(format!(" It has standing at {} telephone systems.", many.len())),
+            [(system, row)] => Some(format!(" It is a known source at {system} ({}).", row.why())),
+            many => Some(format!(" It is a known source at {} telephone systems.", many.len())),
         });
         sentences
     }

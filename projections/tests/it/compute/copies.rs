@@ -83,8 +83,8 @@ pub(super) fn expect(letters: &[String], words: &[&str]) {
 fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     let mut cluster = Cluster::new();
     for (wanted, code, words) in [
-        (Schedule { cycle_minutes: 180, ..geo(2) }, "invalid_value", "every: '3h' is no cycle"),
-        (Schedule { cycle_minutes: 0, ..geo(2) }, "invalid_value", "is no cycle"),
+        (Schedule { cycle_minutes: 180, ..geo(2) }, "invalid_value", "every: '3h' is not a valid interval"),
+        (Schedule { cycle_minutes: 0, ..geo(2) }, "invalid_value", "is not a valid interval"),
         (Schedule { start_minute: 1_440, ..geo(2) }, "invalid_value", "at: '1440'"),
         (Schedule { time_zone: "Mars".to_owned(), ..geo(2) }, "invalid_value", "Europe/Sarajevo"),
         (Schedule { limit_mbps: Some(0), ..geo(2) }, "invalid_value", "limit_mbps"),

@@ -138,7 +138,7 @@ fn a_customers_check_counts_while_it_runs_and_a_server_has_one_at_a_time() {
     cluster.act_as("partition-admin", &["acme"]);
     cluster.grant(check.clone());
     assert_eq!(disk_used(&cluster), 2 * GIB);
-    cluster.refuse(check, "vps_busy", "one check at a time");
+    cluster.refuse(check, "vps_busy", "one restore test at a time");
     cluster.work_until(None);
     assert_eq!(disk_used(&cluster), GIB);
 }

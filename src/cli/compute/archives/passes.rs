@@ -203,8 +203,8 @@ pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool
 
 pub(super) fn advice_for_silent_copy(name: &str) -> String {
     format!(
-        "the old machine serves SIP and its copy does not, so it cannot be switched off. Mend on the old machine \
-         what the PBX lacks in a container, or keep it a VM. If the check is wrong, change it with \
+        "the old machine serves SIP and the new server does not, so it cannot be switched off. Mend on the old machine \
+         what the PBX lacks in a container, or keep it a VM. If the health check is wrong, change it with \
          `palisade server set {name} --check`"
     )
 }

@@ -125,7 +125,7 @@ fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Durat
         &format!("{path}/snapshots"),
         &PostVpsSnapshot { label: TEST_LABEL.to_owned() },
     )?)?;
-    let point = find_snapshot()?.context("the snapshot for the test boot is gone")?;
+    let point = find_snapshot()?.context("the snapshot for the restore test is gone")?;
     let task =
         send_empty(host, "POST", &format!("{}/check", resource_path("points", &point.id))).and_then(finish);
     // The next switch removes one that is left.
@@ -210,7 +210,7 @@ impl Switch<'_> {
         let old = self.old();
         if let Ok(vps) = place::read_server(self.host, &self.vps.name) {
             output::push("servers", &vps);
-            say(&format!("{}, and has passed its check", shown::format_location(&vps)));
+            say(&format!("{}, and has passed its health check", shown::format_location(&vps)));
         }
         if is_reachable && self.source.old.order("off").is_ok() {
             return self.await_silence();
@@ -301,7 +301,9 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
             Some(Ok(())) | None => {}
         }
         if finding == Finding::Nearby && !std::mem::replace(&mut has_asked_for_call, true) {
-            say(&format!("{name} answers no stranger, so a phone must show that it serves; make a call now"));
+            say(&format!(
+                "{name} answers no unknown source, so a phone must show that it serves; make a call now"
+            ));
         }
         thread::sleep(POLL_INTERVAL);
     }

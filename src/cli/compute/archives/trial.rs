@@ -73,7 +73,7 @@ impl Trial {
             (Finding::Absent | Finding::Down, _) => ("does not keep running on the network", PATIENCE),
             (Finding::NoGateway, _) => ("does not reach its gateway", PATIENCE),
             (Finding::Nearby, _) => ("answers no SIP from outside its subnet, and no phone", PHONE_WAIT),
-            (Finding::Silent, limit) => ("fails its check", limit.unwrap_or(LIMIT)),
+            (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };
         (limit <= lasted || LIMIT <= waited).then_some(Err(lack))
     }
@@ -91,7 +91,7 @@ mod tests {
         let after_boot =
             |last| verdict(Trial::new(BOOT_LIMIT, true), |second| if second < 10 { Silent } else { last });
         assert_eq!(after_boot(Reached), (10, Ok(())));
-        assert_eq!(after_boot(Silent), (50, Err("fails its check")));
+        assert_eq!(after_boot(Silent), (50, Err("fails its health check")));
         assert_eq!(after_boot(NoGateway), (30, Err("does not reach its gateway")));
         assert_eq!(after_boot(Nearby), (70, Err("answers no SIP from outside its subnet, and no phone")));
         assert_eq!(after_boot(Down), after_boot(Absent));

@@ -20,7 +20,7 @@ use crate::print::{counted, plain};
 pub enum Command {
     /// At the site: run restore tests on a source's newest recovery points
     ///
-    /// `palisade site drill main --all` checks that a takeover would work. The source notices
+    /// `palisade site drill main --all` shows whether a takeover would work. The source notices
     /// nothing.
     Drill(Chosen),
     /// At the site: run the servers of a source from their recovery points, without the source

@@ -27,11 +27,11 @@ const SITE_TABLE: Table<Site, 8> = Table {
             format_use(site.used_bytes, site.quota_bytes),
         ]
     },
-    empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the copies",
+    empty: "no sites; run `palisade site invite NAME` at the cluster that is to keep the replicas",
 };
 
 const SERVER_TABLE: Table<SiteServer, 7> = Table {
-    headings: ["SERVER", "NEWEST POINT", "POINTS", "DRILL", "TAKEN OVER", "AT SOURCE", "CUSTOMER"],
+    headings: ["SERVER", "NEWEST POINT", "POINTS", "RESTORE TEST", "TAKEN OVER", "AT SOURCE", "CUSTOMER"],
     row: |vps| {
         let taken_over = match &vps.running_as {
             Some(name) if *name != vps.name => format!("yes, as {}", plain(name)),
@@ -51,7 +51,7 @@ const SERVER_TABLE: Table<SiteServer, 7> = Table {
 };
 
 const POINT_TABLE: Table<SitePoint, 7> = Table {
-    headings: ["POINT", "SITE", "SERVER", "TAKEN", "AGE", "HELD UNTIL", "DRILL"],
+    headings: ["POINT", "SITE", "SERVER", "TAKEN", "AGE", "HELD UNTIL", "RESTORE TEST"],
     row: |point| {
         [
             short_id(&point.id),
@@ -89,8 +89,8 @@ pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
 
 pub(super) fn print_site(site: &Site) {
     let role = match &site.role {
-        SiteRole::Target => "target: it keeps copies of this cluster".to_owned(),
-        SiteRole::Source => "source: it sends its copies here".to_owned(),
+        SiteRole::Target => "target: it keeps replicas of this cluster".to_owned(),
+        SiteRole::Source => "source: it replicates here".to_owned(),
         SiteRole::Other(newer) => plain(newer),
     };
     let until =

@@ -48,7 +48,7 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
 
     std::thread::scope(|scope| {
         scope.spawn(|| host.order(EngineRequest::TestBoot(fence(1), host.definition(1))));
-        let is_refused = |problem: Problem| problem.detail.contains("only for a test boot");
+        let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
         wait_until("a test boot refuses commands", || host.open(script(1, "true")).is_err_and(is_refused));
         host.ok(EngineRequest::Wipe(fence(1)));
     });

@@ -162,7 +162,8 @@ fn log_changes(failing: &mut BTreeSet<String>, name: &str, is_good: bool) {
     } else if !is_good && failing.insert(name.to_owned()) {
         tracing::warn!(
             name,
-            "cannot resolve a name in firewall.never_block; its last addresses stay exempt for a day"
+            "cannot resolve a name in firewall.never_block; its last addresses stay exempt for a day. \
+             Correct the name or the resolver"
         );
     }
 }

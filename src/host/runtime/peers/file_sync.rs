@@ -45,7 +45,9 @@ impl BackgroundTask for FileSyncTask {
                 && let Err(error) = self.fetch(file).await
             {
                 let error = format!("{error:#}");
-                tracing::warn!(%digest, error, "cannot fetch a file that the log names; trying again");
+                tracing::warn!(%digest, error,
+                    "cannot fetch a file that the log names; trying again. Start the host that received it, \
+                     or supply the file again");
                 problem = Some(format!("file {digest}: {error}"));
             }
         }

@@ -194,7 +194,11 @@ impl Relay {
                 self.counts = Counts::default();
             }
             match self.device() {
-                Some(device) => tracing::error!(device, error, "cannot capture on this device"),
+                Some(device) => tracing::error!(
+                    device,
+                    error,
+                    "cannot capture on this device; check sensor.devices, and run `palisade doctor`"
+                ),
                 None => tracing::error!(error, "cannot receive reports of telephone systems"),
             }
             std::thread::park_timeout(next.saturating_sub(self.tools.host.clocks.now().monotonic));
@@ -325,7 +329,12 @@ impl Relay {
                 );
             }
             Report::Refused { count, reason: error } => {
-                tracing::warn!(error, count, "refused reports of a telephone system");
+                tracing::warn!(
+                    error,
+                    count,
+                    "refused reports of a telephone system; check that it sends HEP version 3 with the \
+                     key in sensor.hep_key"
+                );
             }
             Report::Filter(set) => {
                 if let (true, Err(error)) = (shared.clues().note_filter(self.number, set.clone()), set) {

@@ -69,7 +69,8 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
 fn publish(told: &Space, is_low: bool) {
     match (told.is_low.swap(is_low, Ordering::Relaxed), is_low) {
         (false, true) => tracing::error!(
-            "the disk is nearly full: only unblocking, retention and membership are written until there is room"
+            "the disk is nearly full: only unblocking, retention and membership are written until there \
+             is room; free space on the disk of the data directory"
         ),
         (true, false) => tracing::info!("the disk has room again"),
         (false, false) | (true, true) => {}

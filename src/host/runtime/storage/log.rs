@@ -102,7 +102,9 @@ fn report(wal: &Wal<StdDisk>, found: &Recovered) {
         tracing::warn!(tail = ?found.ended, "removed an unfinished batch at the log's end; it was never acknowledged");
     }
     for place in wal.scrubbed() {
-        tracing::warn!(%place, "unused disk space contained unexpected data; the disk may be failing");
+        tracing::warn!(%place,
+            "unused disk space contained unexpected data; the disk may be failing. Nothing is lost; check \
+             the disk, and replace it soon");
     }
 }
 

@@ -81,7 +81,7 @@ export const routing = {
     refused: 'Refused',
     ago: (time: string) => `${time} ago`,
     more: (count: number) => `and ${count} more`,
-    exposed: 'open to strangers',
+    exposed: 'open to anyone',
     restrict: 'Restrict',
   },
 };

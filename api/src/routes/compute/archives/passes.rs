@@ -146,7 +146,7 @@ pub(super) async fn settle(
     }
     let test_boot = steps.start_test_boot().await;
     moved.test_boot = test_boot.as_ref().ok().cloned().flatten();
-    moved.notes.extend(refusal("it was not test-booted", test_boot));
+    moved.notes.extend(refusal("it got no restore test", test_boot));
     VpsTaskStarted { moved_in: Some(moved), ..started }
 }
 

@@ -62,7 +62,7 @@ fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, lack: &str) -> Re
 fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
     let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
     if find_site(&views, call.rights()?, site)?.site.terms().is_none() {
-        let detail = format!("{site} keeps the copies of this cluster; run `palisade site {verb}` there");
+        let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
         return Err(Refused::Conflict("wrong_side", detail).into());
     }
     // A server that was deleted and made again at the source has its name twice.
@@ -100,7 +100,10 @@ fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: R
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
     if form.to.is_some() {
-        return Err(ApiError::invalid_field("to", "a drill runs on the host that has the recovery point"));
+        return Err(ApiError::invalid_field(
+            "to",
+            "a restore test runs on the host that has the recovery point",
+        ));
     }
     call.catch_up_with_log().await;
     let (chosen, sender) = (choose_of_source(&form, &call, "drill")?, (call.app.clone(), call.write()?));

@@ -50,7 +50,11 @@ impl Compute {
         let defaults = self.defaults_after(change);
         defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
         if defaults.proof_minutes == Some(0) {
-            return Err(Refused::invalid("prove_every", "0m", "is no cycle; use a time such as 7d, or off"));
+            return Err(Refused::invalid(
+                "prove_every",
+                "0m",
+                "is not a valid interval; use a time such as 7d, or off",
+            ));
         }
         if defaults.failover == FailoverMode::Forced {
             return Err(Refused::invalid("failover", "forced", "is for a job; use automatic or manual"));

@@ -43,7 +43,7 @@ impl<'a> Rules<'a> {
                 servers.all(|vps| self.rights.reaches(&vps.profile.partition))
             }
         };
-        allow(reaches_all, "the job copies servers of other customers; ask an administrator of all")
+        allow(reaches_all, "the job includes servers of other customers; ask an administrator of all")
     }
 
     pub(in crate::decide::compute) fn define_schedule(&self, definition: ScheduleDefinition) -> Decided {
@@ -188,7 +188,7 @@ impl<'a> Rules<'a> {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
         let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.partition));
-        allow(are_own, "that would remove copies of other customers; ask an administrator of all")?;
+        allow(are_own, "that would remove recovery points of other customers; ask an administrator of all")?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
                 |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);

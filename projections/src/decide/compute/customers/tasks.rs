@@ -77,8 +77,8 @@ impl Rules<'_> {
         let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
         if MAX_CHECKS <= own.len() || own.iter().any(|job| job.vps() == Some(point.vps)) {
             let detail = format!(
-                "a server has one check at a time, and a customer {MAX_CHECKS}; check {name} when `palisade tasks` \
-                 shows their end"
+                "a server has one restore test at a time, and a customer {MAX_CHECKS}; test {name} when \
+                 `palisade tasks` shows that they have ended"
             );
             return Err(Refused::Conflict("vps_busy", detail));
         }

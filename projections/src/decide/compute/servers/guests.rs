@@ -47,7 +47,7 @@ impl Rules<'_> {
                 Err(Refused::Conflict("not_a_machine", detail))
             }
             (EngineKind::Qemu, GuestAccess::Download { point: Some(_), .. }) => {
-                let advice = "restore this copy as another server, and take the files from there";
+                let advice = "restore it as another server, and take the files from there";
                 Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
             }
             _ => Ok(()),

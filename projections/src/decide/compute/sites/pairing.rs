@@ -170,14 +170,14 @@ impl<'a> Rules<'a> {
     /// Finds a cluster that sends its copies here.
     pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourceTerms), Refused> {
         let site = self.site(name)?;
-        let advice = "keeps copies of this cluster and sends none; run the command there";
+        let advice = "keeps replicas of this cluster and sends none; run the command there";
         Ok((site, site.terms().ok_or_else(|| Refused::invalid("site", name, advice))?))
     }
 
     /// Finds a cluster that keeps copies of this one.
     pub(in crate::decide::compute) fn target_site(&self, name: &str) -> Result<&'a Site, Refused> {
         let site = self.site(name)?;
-        let advice = "sends its copies here and keeps none; run the command there";
+        let advice = "sends its replicas here and keeps none; run the command there";
         Some(site).filter(|site| site.terms().is_none()).ok_or_else(|| Refused::invalid("site", name, advice))
     }
 

@@ -124,7 +124,7 @@ impl EngineHost {
         let refuse = |detail: &str| Err(Problem::new(ProblemCode::Invalid, detail));
         if self.host.views().compute.source_with(id).is_some() {
             return refuse(
-                "this invitation is this cluster's own; use it at the cluster that is to send its copies",
+                "this invitation is this cluster's own; use it at the cluster that is to replicate here",
             );
         }
         if wanted.is_some_and(|wanted| wanted != id) {

@@ -107,7 +107,7 @@ impl EngineHost {
             SiteRole::Source(_) => None,
         });
         let unknown =
-            || Problem::new(ProblemCode::Missing, format!("no site {name} keeps copies of this cluster"));
+            || Problem::new(ProblemCode::Missing, format!("no site {name} keeps replicas of this cluster"));
         let (address, id, key, pin) = known.ok_or_else(unknown)?;
         Ok(Target { name: name.to_owned(), address, id, own: self.open_pairing_key(key).await?, pin })
     }
