@@ -139,8 +139,8 @@ fn task_pages_leave_versions_to_the_changelog() {
     let versions = Vec::from_iter(first_words.filter(|word| word.contains('.')));
     assert!(versions.contains(&env!("CARGO_PKG_VERSION")), "the changelog has only {versions:?}");
     for (page, text) in task_pages() {
-        // One sentence says from which version a cluster can be upgraded.
-        let allowed = usize::from(page.ends_with("upgrade.md"));
+        // The refusal of a host that is too old has two sentences, which that page repeats.
+        let allowed = if page.ends_with("upgrade.md") { 2 } else { 0 };
         let sentences = sentences_with_versions(&text, &versions);
         assert!(sentences.len() <= allowed, "{} names a version: {sentences:?}", page.display());
     }
