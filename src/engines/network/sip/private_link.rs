@@ -160,8 +160,11 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
         lines.push(format!(
             "filter add dev {link} ingress {request} action mirred egress redirect dev {port}"
         ));
-        // A match ends the port's filters, so the counter of RTP streams misses the packet.
-        lines.push(format!("filter add dev {port} egress {request} flowid 1:1"));
+        // A match ends the port's filters, so the counter of RTP streams misses the packet. Only
+        // UDP may match, since `wake.sh` needs the gateway's neighbour advertisements.
+        let family = if request.starts_with(V6) { "ip6" } else { "ip" };
+        let is_udp = format!("match {family} protocol 17 0xff");
+        lines.push(format!("filter add dev {port} egress {request} {is_udp} flowid 1:1"));
     }
     for answer in answers {
         lines
