@@ -23,7 +23,7 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
         None if io::stdin().is_terminal() => {
             ("the terminal".to_owned(), from_terminal(name, || first_line(io::stdin().lock())))
         }
-        None => ("standard input".to_owned(), first_line(stream(io::stdin()))),
+        None => ("standard input".to_owned(), piped().and_then(first_line)),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
 }
@@ -33,9 +33,19 @@ pub fn password() -> Result<String, Failure> {
     let read = if io::stdin().is_terminal() {
         from_terminal("password", || next_line(&mut io::stdin().lock().take(LONGEST)))
     } else {
-        next_line(&mut stream(io::stdin()).take(LONGEST))
+        piped().and_then(|input| next_line(&mut input.take(LONGEST)))
     };
     read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))
+}
+
+/// Standard input. The converter of UTF-16 reads ahead, so other input does not pass it: the lines
+/// after a secret may answer further questions.
+fn piped() -> io::Result<Box<dyn BufRead>> {
+    let mut input = io::stdin().lock();
+    if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+        return Ok(Box::new(stream(input)));
+    }
+    Ok(Box::new(input))
 }
 
 fn from_file(path: &Path) -> io::Result<String> {
