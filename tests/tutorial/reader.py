@@ -157,7 +157,10 @@ class Reader:
             host.wait_for(f"{command} && echo ends with 0", "ends with 0")
         has(self.dead.sh("btrfs filesystem df /srv/palisade; ip link show eth0"), "Data, RAID1", "master br0")
         self.call(section(6))
-        print(f"    mails: {self.services.subjects(self.owner)}")
+        subjects = self.services.subjects(self.owner)
+        print(f"    mails: {subjects}")
+        # Only here do the rules of a server's ports meet the nftables of each Debian.
+        assert not any("Inbound Rules" in subject for subject in subjects), subjects
 
     def run_setup_again(self) -> None:
         for host, command in zip(self.hosts, [*commands(section(2)), self.line, self.line]):
