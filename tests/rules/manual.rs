@@ -139,10 +139,12 @@ fn task_pages_leave_versions_to_the_changelog() {
     let versions = Vec::from_iter(first_words.filter(|word| word.contains('.')));
     assert!(versions.contains(&env!("CARGO_PKG_VERSION")), "the changelog has only {versions:?}");
     for (page, text) in task_pages() {
-        // The refusal of a host that is too old has two sentences, which that page repeats.
-        let allowed = if page.ends_with("upgrade.md") { 2 } else { 0 };
+        // A test of `node` requires that page to quote the refusal of a host that is too old.
+        let is_refusal =
+            |line: &&str| page.ends_with("upgrade.md") && line.starts_with("A rolling upgrade works from");
+        let text = Vec::from_iter(text.lines().filter(|line| !is_refusal(line))).join("\n");
         let sentences = sentences_with_versions(&text, &versions);
-        assert!(sentences.len() <= allowed, "{} names a version: {sentences:?}", page.display());
+        assert!(sentences.is_empty(), "{} names a version: {sentences:?}", page.display());
     }
 }
 
