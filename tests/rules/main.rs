@@ -4,5 +4,7 @@ mod architecture;
 #[path = "../files.rs"]
 mod files;
 mod manual;
+mod stored_names;
+mod syntax;
 mod tidy;
 mod words;
