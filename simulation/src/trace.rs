@@ -4,6 +4,10 @@ use std::collections::VecDeque;
 use std::fmt::{Arguments, Write as _};
 use std::time::Duration;
 
+use log_format::codec::encode_command;
+use log_format::ids::HostId;
+use projections::decide::ComputeCommand;
+
 /// Number of kept lines, enough to see how a failure came about.
 const KEPT: usize = 40;
 /// FNV-1a, 64 bits.
@@ -25,14 +29,37 @@ impl Trace {
     }
 
     pub(crate) fn line(&mut self, at: Duration, what: Arguments<'_>) {
+        let line = self.format(at, what);
+        self.add_to_hash(line.as_bytes());
+        self.keep(line);
+    }
+
+    /// Shows the command with its names in the code, but hashes its bytes on the wire. So a rename
+    /// leaves the hash of every seed as it is.
+    pub(crate) fn command(&mut self, at: Duration, host: HostId, command: &ComputeCommand) {
+        self.add_to_hash(format!("{at:?} {host}").as_bytes());
+        self.add_to_hash(&encode_command(command).unwrap_or_default());
+        let line = self.format(at, format_args!("host {host}: {command:?}"));
+        self.keep(line);
+    }
+
+    /// Writes into the buffer of the oldest line, once enough lines are kept.
+    fn format(&mut self, at: Duration, what: Arguments<'_>) -> String {
         let mut line =
             if self.lines.len() < KEPT { String::new() } else { self.lines.pop_front().unwrap_or_default() };
         line.clear();
         // Writing to a string cannot fail.
         let _ = write!(line, "{:>4}.{:09} {what}", at.as_secs(), at.subsec_nanos());
-        for byte in line.bytes() {
+        line
+    }
+
+    fn add_to_hash(&mut self, bytes: &[u8]) {
+        for &byte in bytes {
             self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
         }
+    }
+
+    fn keep(&mut self, line: String) {
         if let Some(echo) = &mut self.echo {
             echo(&line);
         }

@@ -68,7 +68,7 @@ impl World {
                 } else {
                     CommandId::new(self.prng.bytes())
                 };
-                self.trace.line(self.now, format_args!("host {host}: {command:?}"));
+                self.trace.command(self.now, host, &command);
                 self.submit(host, id, CommandBody::Compute(command));
             }
             Request::End(absence) => {
