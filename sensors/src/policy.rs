@@ -187,7 +187,8 @@ pub struct Limits {
     /// The TLS sessions without data that trigger `tls-sessions`.
     pub tls_sessions: Limit,
     /// The unknown sources that must fail at one system before `distributed-guessing` applies.
-    pub strangers: Limit,
+    #[serde(rename = "strangers")]
+    pub unknown_sources: Limit,
     /// The new sources with unproven addresses at one system that trigger `flood`.
     pub flood: Limit,
     /// Whether a source that asks the same few systems again, slowly, counts as monitoring and not
@@ -222,7 +223,7 @@ impl Default for Limits {
             account_tries: 5,
             volume: limit(20, 60),
             tls_sessions: limit(10, 60),
-            strangers: limit(10, 3_600),
+            unknown_sources: limit(10, 3_600),
             flood: limit(100, 10),
             spares_monitoring: true,
             protected_factor: 5,

@@ -55,7 +55,8 @@ pub struct Signal {
     /// When and where it has passed.
     pub hop: Hop,
     /// Whether nothing has ever worked between the peer and the system.
-    pub is_stranger: bool,
+    #[serde(rename = "is_stranger")]
+    pub is_unknown_source: bool,
     /// Its Call-ID.
     pub call_id: String,
     /// The method of its CSeq.
@@ -117,7 +118,7 @@ impl Signal {
         let may_have_sdp = matches!(cseq.method, b"INVITE" | b"ACK" | b"UPDATE" | b"PRACK");
         Some(Self {
             hop,
-            is_stranger: false,
+            is_unknown_source: false,
             call_id: Text::new(message.call_id()?).visible(),
             method: name(cseq.method),
             cseq: cseq.number,

@@ -14,8 +14,8 @@ use crate::sentences;
 const MAX_PHONES: usize = 20_000;
 /// The most accounts with open attempts: in all, of strangers, and of one stranger.
 const MAX_ATTEMPTS: usize = 2_000;
-const MAX_OF_STRANGERS: usize = 100;
-const MAX_OF_A_STRANGER: usize = 3;
+const MAX_OF_UNKNOWN_SOURCES: usize = 100;
+const MAX_PER_UNKNOWN_SOURCE: usize = 3;
 /// A phone follows up a challenge, and a system responds, within this time.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Challenges or requests in a row without a sequel that make a failure.
@@ -28,7 +28,7 @@ struct Attempts {
     hop: sensors::signalling::Hop,
     since: Timestamp,
     user_agent: String,
-    is_stranger: bool,
+    is_unknown_source: bool,
     /// Call-ID and CSeq of the last request, and of the last one that was refused.
     asked: (String, u32),
     refused: (String, u32),
@@ -101,7 +101,7 @@ impl Accounts {
             hop: signal.hop,
             since: signal.hop.at,
             user_agent: String::new(),
-            is_stranger: false,
+            is_unknown_source: false,
             asked: Default::default(),
             refused: Default::default(),
             has_credentials: false,
@@ -110,19 +110,19 @@ impl Accounts {
             refusals: 0,
             refusal: (0, false),
         });
-        (own.hop, own.is_stranger, own.has_credentials) =
-            (signal.hop, signal.is_stranger, signal.user_name.is_some());
+        (own.hop, own.is_unknown_source, own.has_credentials) =
+            (signal.hop, signal.is_unknown_source, signal.user_name.is_some());
         (own.asked, own.unanswered) =
             ((signal.call_id.clone(), signal.cseq), own.unanswered.saturating_add(1));
         own.user_agent.clone_from(&signal.user_agent);
     }
 
     fn has_room(&self, signal: &Signal) -> bool {
-        let strangers = || self.attempts.values().filter(|own| own.is_stranger).count();
+        let unknown_sources = || self.attempts.values().filter(|own| own.is_unknown_source).count();
         let of_address = self.at(signal.hop.peer.ip());
         self.attempts.len() < MAX_ATTEMPTS
             && of_address < MAX_ATTEMPTS / 4
-            && (!signal.is_stranger || (of_address <= MAX_OF_A_STRANGER && strangers() < MAX_OF_STRANGERS))
+            && (!signal.is_unknown_source || (of_address <= MAX_PER_UNKNOWN_SOURCE && unknown_sources() < MAX_OF_UNKNOWN_SOURCES))
     }
 
     fn at(&self, address: IpAddr) -> usize {
@@ -131,7 +131,7 @@ impl Accounts {
 
     pub(crate) fn forget_old(&mut self, now: Timestamp) {
         self.attempts
-            .retain(|_, own| now.since(own.hop.at) < if own.is_stranger { SHOWN[1] } else { SHOWN[0] });
+            .retain(|_, own| now.since(own.hop.at) < if own.is_unknown_source { SHOWN[1] } else { SHOWN[0] });
     }
 
     /// The accounts that fail, those of strangers last. A stranger who tries many is left out.
@@ -144,8 +144,8 @@ impl Accounts {
         let offices = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
         let mut failing = Vec::from_iter(open.into_iter().filter_map(|((address, account), own)| {
             let (status, count, cause) = own.failure(working.contains(account))?;
-            let stranger = own.is_stranger && !offices.contains(address);
-            (!stranger || self.at(*address) <= MAX_OF_A_STRANGER).then(|| FailingAccount {
+            let unknown_source = own.is_unknown_source && !offices.contains(address);
+            (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| FailingAccount {
                 account: account.clone(),
                 address: address.to_string(),
                 port: own.hop.peer.port(),
@@ -156,7 +156,7 @@ impl Accounts {
                 last: own.hop.at.into(),
                 detail: sentences::of_account(&cause).to_owned(),
                 cause,
-                stranger,
+                stranger: unknown_source,
                 blocked: false,
                 server: None,
                 system: own.hop.system.ip().to_string(),

@@ -94,7 +94,8 @@ struct LimitsFile {
     account_sources: Option<LimitFile>,
     volume: Option<LimitFile>,
     tls_sessions: Option<LimitFile>,
-    strangers: Option<LimitFile>,
+    #[serde(rename = "strangers")]
+    unknown_sources: Option<LimitFile>,
     flood: Option<LimitFile>,
     requests: Option<RateFile>,
     protected_requests: Option<RateFile>,
@@ -269,7 +270,7 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         ("account_sources", file.account_sources, &mut limits.account_sources),
         ("volume", file.volume, &mut limits.volume),
         ("tls_sessions", file.tls_sessions, &mut limits.tls_sessions),
-        ("strangers", file.strangers, &mut limits.strangers),
+        ("strangers", file.unknown_sources, &mut limits.unknown_sources),
         ("flood", file.flood, &mut limits.flood),
     ] {
         let Some(LimitFile { count, seconds }) = wanted else { continue };

@@ -15,14 +15,24 @@ macro_rules! held {
     ($events:ident, $holder:ident) => { $holder<$events> };
 }
 
+/// An event is shown by the name of its type, unless its row says `as "Name"`: released names stay.
+macro_rules! shown_name {
+    ($payload:ident) => {
+        stringify!($payload)
+    };
+    ($payload:ident, $shown:literal) => {
+        $shown
+    };
+}
+
 macro_rules! events {
     ($(
         $(#[$about_family:meta])*
         $family:ident($events:ident) $(in $holder:ident)? {
             $(
                 $(#[$about:meta])*
-                $code:literal $variant:ident($payload:ident), schema $schema:literal, $class:ident
-                    $(, level $level:literal)?;
+                $code:literal $variant:ident($payload:ident) $(as $shown:literal)?,
+                    schema $schema:literal, $class:ident $(, level $level:literal)?;
             )+
         }
     )+) => {
@@ -92,9 +102,9 @@ macro_rules! events {
                 match code { $($( $code => Some(Self::$payload), )+)+ _ => None }
             }
 
-            /// The name that people see, the same as the event's type.
+            /// The name that people see in dumps, the audit trail and the API.
             pub const fn name(self) -> &'static str {
-                match self { $($( Self::$payload => stringify!($payload), )+)+ }
+                match self { $($( Self::$payload => shown_name!($payload $(, $shown)?), )+)+ }
             }
 
             /// The newest schema of this kind, which is the one that is written.

@@ -121,7 +121,7 @@ impl BadRegistrations {
         let striker = if facts.is_known {
             &mut self.known_at((source, victim), facts)?.striker
         } else {
-            self.stranger(source, strike.strength)?
+            self.unknown_source(source, strike.strength)?
         };
         let added = striker.add(strike, (room as usize, facts.is_known));
         let (strike, is_new) = (added.unwrap_or(strike), added.is_some());
@@ -259,7 +259,7 @@ impl BadRegistrations {
 
     /// Returns the entry of a stranger, new if need be. The first proven strike moves it to the
     /// proven sources.
-    fn stranger(&mut self, source: IpAddr, strength: Strength) -> Option<&mut Striker> {
+    fn unknown_source(&mut self, source: IpAddr, strength: Strength) -> Option<&mut Striker> {
         let subject = Subject::of(source);
         if self.proven.get(&subject).is_some() {
             return self.proven.entry(subject);

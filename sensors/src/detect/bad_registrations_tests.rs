@@ -5,7 +5,7 @@ use crate::detect::protected::Neighbours;
 
 const SOURCE: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
-const STRANGER: SourceFacts = SourceFacts {
+const UNKNOWN_SOURCE: SourceFacts = SourceFacts {
     is_known: false,
     is_only_caller: false,
     is_from_sip_port: false,
@@ -20,7 +20,7 @@ const STRANGER: SourceFacts = SourceFacts {
 
 /// A source with standing, at a port with this use.
 const fn known(port: Port) -> SourceFacts {
-    SourceFacts { is_known: true, neighbours: Neighbours { port, ..STRANGER.neighbours }, ..STRANGER }
+    SourceFacts { is_known: true, neighbours: Neighbours { port, ..UNKNOWN_SOURCE.neighbours }, ..UNKNOWN_SOURCE }
 }
 
 fn rule() -> BadRegistrations {
@@ -77,7 +77,7 @@ fn drops(facts: SourceFacts, strikes: impl IntoIterator<Item = Strike>) -> Vec<(
 fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
     let strikes =
         strengths.iter().zip(0..).map(|(kind, turn)| Strike { strength: *kind, ..wrong(1, turn * 1_000) });
-    verdicts(STRANGER, strikes).into_iter().map(|(number, triggered)| (number, triggered.evidence)).collect()
+    verdicts(UNKNOWN_SOURCE, strikes).into_iter().map(|(number, triggered)| (number, triggered.evidence)).collect()
 }
 
 /// Quick guesses at one account, each from a new port.
@@ -106,7 +106,7 @@ fn a_few_replayed_proofs_among_forged_strikes_prove_nothing() {
 #[test]
 fn strikes_older_than_a_minute_do_not_count() {
     for (gap, expected) in [(6_667, None), (6_666, Some(Rule::BadRegistrations))] {
-        let triggered = verdicts(STRANGER, (0..29).map(|number| wrong(1, number * gap)));
+        let triggered = verdicts(UNKNOWN_SOURCE, (0..29).map(|number| wrong(1, number * gap)));
         assert_eq!(triggered.first().map(|(_, triggered)| triggered.rule), expected, "every {gap} ms");
     }
 }
@@ -115,10 +115,10 @@ fn strikes_older_than_a_minute_do_not_count() {
 fn a_success_clears_its_own_account_only() {
     for (account, is_registered, left) in [(1, true, 0), (1, false, 0), (2, true, 9), (2, false, 9)] {
         let mut rule = rule();
-        (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), STRANGER));
+        (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
         rule.clear((SOURCE, VICTIM), (account, account), is_registered);
         assert_eq!(
-            outcome(&mut rule, wrong(1, 10), STRANGER).failures,
+            outcome(&mut rule, wrong(1, 10), UNKNOWN_SOURCE).failures,
             left + 1,
             "{account} {is_registered}"
         );
@@ -128,13 +128,13 @@ fn a_success_clears_its_own_account_only() {
 #[test]
 fn forged_sources_evict_no_proven_one() {
     let mut rule = rule();
-    (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), STRANGER));
+    (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
     for number in 0..(UNPROVEN_CAPACITY as u32 + 1_000) {
         let forged = Strike { strength: Strength::Unproven, ..wrong(1, 20) };
-        rule.strike((Ipv4Addr::from_bits(number).into(), VICTIM), (forged, STRANGER), |_| true);
+        rule.strike((Ipv4Addr::from_bits(number).into(), VICTIM), (forged, UNKNOWN_SOURCE), |_| true);
     }
     assert_eq!((rule.sources(), rule.evicted()), (UNPROVEN_CAPACITY + 1, 1_000));
-    assert!(outcome(&mut rule, wrong(1, 21), STRANGER).triggered.is_some());
+    assert!(outcome(&mut rule, wrong(1, 21), UNKNOWN_SOURCE).triggered.is_some());
 }
 
 /// Plays 200 strikes with this gap in seconds. Returns the first that triggers a rule.
@@ -143,7 +143,7 @@ fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> 
     let strikes =
         (0..200).map(|number| wrong(number % accounts, number * gap * 1_000 + number % 2 * gap * 700));
     let strikes = strikes.map(|strike| Strike { is_in_use, ..strike });
-    verdicts(STRANGER, strikes).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
+    verdicts(UNKNOWN_SOURCE, strikes).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
 #[test]
 fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
     let strikes = || (0..60).map(|number| wrong(1, number * 30_000));
-    assert_eq!(drops(STRANGER, strikes()), [(30, Some(Scope::AddressPort(5060)))]);
+    assert_eq!(drops(UNKNOWN_SOURCE, strikes()), [(30, Some(Scope::AddressPort(5060)))]);
     let mut rule = rule();
-    assert_eq!(strikes().position(|strike| outcome(&mut rule, strike, STRANGER).is_stale), Some(4));
+    assert_eq!(strikes().position(|strike| outcome(&mut rule, strike, UNKNOWN_SOURCE).is_stale), Some(4));
     assert_eq!(rule.drain(at(10_000_000)).len(), 1);
 }
 
@@ -182,7 +182,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
         let mut rule = rule();
         (1..600).find_map(|turn| {
             let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(turn), 0, 0, 0, 1).into();
-            let outcome = rule.strike((source, VICTIM), (wrong(1, turn.into()), STRANGER), |_| true);
+            let outcome = rule.strike((source, VICTIM), (wrong(1, turn.into()), UNKNOWN_SOURCE), |_| true);
             outcome.unwrap().triggered.map(|triggered| (turn, triggered.scope))
         })
     };
@@ -211,7 +211,7 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
     let crowd = |doubt, accounts| {
         let strength = if doubt == Doubt::OldNonce { Strength::Unproven } else { Strength::Proven };
         let strikes = (0..100).map(|turn| Strike { doubt, strength, ..wrong(turn % accounts, turn * 50) });
-        verdicts(SourceFacts { is_registration: doubt != Doubt::Call, ..STRANGER }, strikes)[0].0
+        verdicts(SourceFacts { is_registration: doubt != Doubt::Call, ..UNKNOWN_SOURCE }, strikes)[0].0
     };
     assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Doubt::None, accounts)), [10, 11, 21, 21]);
     assert_eq!([1, 4, 11, 100].map(|accounts| crowd(Doubt::OldNonce, accounts)), [10, 10, 12, 30]);
@@ -222,15 +222,15 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
 fn a_message_counts_once_before_and_after_its_destination_is_translated() {
     let mut rule = rule();
     let mut counted =
-        |account| rule.strike((SOURCE, VICTIM), (Strike { account, ..wrong(1, 0) }, STRANGER), |_| true);
+        |account| rule.strike((SOURCE, VICTIM), (Strike { account, ..wrong(1, 0) }, UNKNOWN_SOURCE), |_| true);
     assert_eq!([1, 2, 3].map(|account| counted(account).unwrap().is_new), [true, false, true]);
 }
 
 #[test]
-fn strangers_have_few_tries_at_an_account_under_attack() {
+fn unknown_sources_have_few_tries_at_an_account_under_attack() {
     // The owner may mistype too, and strangers always try such accounts.
     let strikes = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, turn)| wrong(account, turn));
-    let triggered = verdicts(SourceFacts { is_account_attacked: true, ..STRANGER }, strikes());
+    let triggered = verdicts(SourceFacts { is_account_attacked: true, ..UNKNOWN_SOURCE }, strikes());
     let first = triggered.first().map(|(number, triggered)| (*number, triggered.rule, triggered.count));
     assert_eq!(first, Some((6, Rule::AccountUnderAttack, 5)));
     assert_eq!(verdicts(SourceFacts { is_account_attacked: true, ..known(Port::Idle) }, strikes()), []);
@@ -241,7 +241,7 @@ fn many_addresses_of_one_64_are_one_attacker() {
     let mut rule = rule();
     let scopes = (1..=10_u16).map(|number| {
         let source = IpAddr::V6(std::net::Ipv6Addr::new(0x2001, 0xdb8, 0, 1, 0, 0, 0, number));
-        let outcome = rule.strike((source, VICTIM), (wrong(1, number.into()), STRANGER), |_| true);
+        let outcome = rule.strike((source, VICTIM), (wrong(1, number.into()), UNKNOWN_SOURCE), |_| true);
         outcome.unwrap().triggered.map(|triggered| triggered.scope)
     });
     assert_eq!(scopes.skip_while(Option::is_none).collect::<Vec<_>>(), [Some(Scope::Prefix(64))]);
@@ -252,7 +252,7 @@ fn if_a_rule_is_off_the_next_one_applies() {
     let mut rule = rule();
     let triggered = (0..40).find_map(|number| {
         let is_on = |rule| rule != Rule::BadRegistrations;
-        let outcome = rule.strike((SOURCE, VICTIM), (wrong(number % 2, number * 100), STRANGER), is_on);
+        let outcome = rule.strike((SOURCE, VICTIM), (wrong(number % 2, number * 100), UNKNOWN_SOURCE), is_on);
         outcome.unwrap().triggered.map(|triggered| (number, triggered.rule))
     });
     assert_eq!(triggered, Some((29, Rule::SlowGuessing)));

@@ -121,7 +121,7 @@ impl Weighing<'_> {
             let cost = |it: &Triggered| (it.most, !matches!(it.scope, Scope::AddressPort(_)), it.evidence);
             return rules.filter_map(|rule| self.weigh_known(rule)).rev().max_by_key(cost);
         }
-        let mut triggered = rules.filter_map(|rule| self.weigh_stranger(rule)).peekable();
+        let mut triggered = rules.filter_map(|rule| self.weigh_unknown_source(rule)).peekable();
         let attacked = || is_on(Rule::AccountUnderAttack).then(|| self.weigh_attacked()).flatten();
         triggered
             .next_if(|first| first.rule == Rule::BadRegistrations)
@@ -136,7 +136,7 @@ impl Weighing<'_> {
             || (self.facts.may_be_ours && self.striker.is_like_trunk())
     }
 
-    fn weigh_stranger(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
+    fn weigh_unknown_source(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
         let Self { striker, strike, .. } = *self;
         let sum = striker.sum(ALL, span, strike.at);
         let names = self.limits.accounts_of_hour();

@@ -33,15 +33,15 @@ const OFFICE_AT_ONCE: u32 = 50;
 impl Weighing<'_> {
     /// Whether the verdict of this rule should wait for a success.
     pub(super) fn may_wait(&self, rule: Rule) -> bool {
-        let is_stranger = !self.facts.is_known;
+        let is_unknown_source = !self.facts.is_known;
         // A gateway that starts its lines slowly reaches the accounts of an hour first.
-        let may_be_start = rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_stranger);
+        let may_be_start = rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_unknown_source);
         let count = self.striker.recent().count();
         let is_few = count < (self.limits.minute * TOGETHER) as usize;
         may_be_start
             && CROWD <= count
             && self.keeps_rations()
-            && (!is_stranger || self.has_few_failures())
+            && (!is_unknown_source || self.has_few_failures())
             && (self.is_at_once() || (is_few && self.keeps_longer_budgets()))
     }
 

@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn few_strangers_are_taken_for_known() {
+    fn few_unknown_sources_are_taken_for_known() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         let at = Timestamp::from_seconds(1_000);
         let wrong = (0..1_000_000).filter(|number| doorkeeper.knows(subject(*number), at)).count();

@@ -228,7 +228,7 @@ pub(crate) struct Sources {
     key: Key,
     table: Table<Subject, Source>,
     doorkeeper: Doorkeeper,
-    strangers: u64,
+    not_admitted: u64,
     /// The last hashed victim, since most packets go to the same few.
     last_victim: (IpAddr, u32),
 }
@@ -239,7 +239,7 @@ impl Sources {
             key,
             table: Table::new(CAPACITY, key),
             doorkeeper: Doorkeeper::new(key),
-            strangers: 0,
+            not_admitted: 0,
             last_victim: (IpAddr::V4(Ipv4Addr::UNSPECIFIED), 1),
         }
     }
@@ -263,7 +263,7 @@ impl Sources {
         let subject = Subject::of(address);
         let is_crowded = CAPACITY <= self.table.len();
         if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.knows(subject, now) {
-            self.strangers += 1;
+            self.not_admitted += 1;
             return None;
         }
         self.table.entry(subject)
@@ -310,7 +310,7 @@ impl Sources {
 
     /// Sources that were evicted or not admitted.
     pub(crate) const fn lost(&self) -> u64 {
-        self.table.evicted() + self.strangers
+        self.table.evicted() + self.not_admitted
     }
 }
 

@@ -53,7 +53,7 @@ impl Distinct {
 struct Target {
     /// Number of the current hour, or of the limit's window if it differs.
     hour: u64,
-    strangers: Distinct,
+    unknown_sources: Distinct,
     /// Failing strangers in a usual hour, in eighths.
     usual: u32,
     /// At least one hour was seen.
@@ -105,11 +105,11 @@ impl Targets {
         let hour = now.nanos() / u64::try_from(limit.within.as_nanos()).unwrap_or(u64::MAX).max(1);
         let Some(target) = self.systems.entry(Subject::of(system)) else { return Level::Usual };
         target.turn(hour);
-        target.strangers.add(hash);
-        let strangers = target.strangers.count();
-        let is_raised = limit.count.max(target.usual.saturating_mul(FACTOR) / 8) <= strangers;
+        target.unknown_sources.add(hash);
+        let unknown_sources = target.unknown_sources.count();
+        let is_raised = limit.count.max(target.usual.saturating_mul(FACTOR) / 8) <= unknown_sources;
         if is_raised {
-            return target.raised(strangers, hour);
+            return target.raised(unknown_sources, hour);
         }
         let Some(network) = self.networks.entry(Subject::network(source)) else { return Level::Usual };
         if network.hour != hour {
@@ -180,7 +180,7 @@ impl Target {
 
     /// Updates the usual number with the last hour, and with the quiet hours after it.
     fn learn(&mut self, passed: u64) {
-        let seen = self.strangers.count() * 8;
+        let seen = self.unknown_sources.count() * 8;
         // The first hour sets the usual number, up to a maximum because it may be the hour of an
         // attack.
         self.usual = if std::mem::replace(&mut self.is_known, true) {
@@ -202,7 +202,7 @@ impl Target {
         if self.hour != 0 {
             self.learn(passed);
         }
-        (self.hour, self.strangers) = (hour, Distinct::default());
+        (self.hour, self.unknown_sources) = (hour, Distinct::default());
     }
 }
 
@@ -223,7 +223,7 @@ mod tests {
     }
 
     /// An address in a network of its own.
-    fn stranger(number: u8) -> IpAddr {
+    fn unknown_source(number: u8) -> IpAddr {
         IpAddr::from([203, number, 113, 7])
     }
 
@@ -242,12 +242,12 @@ mod tests {
     }
 
     #[test]
-    fn more_strangers_than_usual_raise_the_level() {
+    fn more_unknown_sources_than_usual_raise_the_level() {
         let mut targets = Targets::new(Key::new([1; 16]));
         let mut raised = |count: u8, hour: u64| {
             (0..count).any(|number| {
                 let now = at(hour * 3_600 + u64::from(number));
-                targets.failed(stranger(number), SYSTEM, GUESSERS, now) != Level::Usual
+                targets.failed(unknown_source(number), SYSTEM, GUESSERS, now) != Level::Usual
             })
         };
         assert!(!raised(2, 0));

@@ -128,7 +128,7 @@ impl Engine {
         if let Some(triggered) = outcome.triggered {
             self.act_on(rejected, facts, (triggered, &outcome), findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
-            self.strangers_failed(rejected, (&outcome, strike.is_in_use), findings);
+            self.unknown_sources_failed(rejected, (&outcome, strike.is_in_use), findings);
         }
     }
 
@@ -244,14 +244,14 @@ impl Engine {
 
     /// An unknown source was rejected. If more of them fail than usual, each has only one try.
     /// The dead lines of an office may come just before its phones, so a few wait for a success.
-    fn strangers_failed(
+    fn unknown_sources_failed(
         &mut self,
         rejected: &Rejected<'_, '_>,
         (outcome, is_in_use): (&Outcome, bool),
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
-        let limit = self.setting.policy.limits.strangers;
+        let limit = self.setting.policy.limits.unknown_sources;
         let Level::Raised { sources, is_news } =
             self.targets.failed(path.source, path.victim, limit, seen.now)
         else {

@@ -172,12 +172,12 @@ impl Recorder {
         }
     }
 
-    fn release(&mut self, id: (Pair, u64), now: Timestamp, is_stranger: bool) {
+    fn release(&mut self, id: (Pair, u64), now: Timestamp, is_unknown_source: bool) {
         for (hop, bytes) in self.held.remove(&id).into_iter().flat_map(|held| held.messages) {
             if let Some(signal) = Signal::read(&bytes, hop)
                 && self.spend(hop, (signal.method.as_bytes(), &bytes), now)
             {
-                self.signals.push(Signal { is_stranger, ..signal });
+                self.signals.push(Signal { is_unknown_source, ..signal });
             }
         }
     }
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_is_recorded_from_his_first_message_unless_he_scans() {
+    fn a_unknown_source_is_recorded_from_his_first_message_unless_he_scans() {
         for (method, statuses, kept) in [
             ("INVITE", &[401, 200][..], 4),
             ("INVITE", &[401, 404], 4),

@@ -29,7 +29,7 @@ fn from_new_ports(wire: &mut Wire, number: u16) {
 }
 
 #[test]
-fn a_stranger_has_ten_guesses_in_every_form() {
+fn a_unknown_source_has_ten_guesses_in_every_form() {
     let forms: [(&str, Guess); 8] = [
         ("from the port of DNS", |wire, _| ask("REGISTER", 53, 31).attempt(wire, 401)),
         ("by calls that get 403", |wire, _| ask("INVITE", 7_000, 31).attempt(wire, 403)),
@@ -70,7 +70,7 @@ fn a_stranger_has_ten_guesses_in_every_form() {
 }
 
 #[test]
-fn a_stranger_has_ten_guesses_whatever_the_system_says_to_them() {
+fn a_unknown_source_has_ten_guesses_whatever_the_system_says_to_them() {
     for (method, status) in ["REGISTER", "INVITE", "SUBSCRIBE"]
         .into_iter()
         .flat_map(|method| [400, 500, 503, 603].map(|status| (method, status)))
@@ -264,7 +264,7 @@ fn calls_that_need_no_password_make_no_account_work() {
 }
 
 #[test]
-fn a_partner_of_one_system_is_a_stranger_at_another() {
+fn a_partner_of_one_system_is_a_unknown_source_at_another() {
     let other = "198.51.100.77".parse().unwrap();
     let mut wire = line();
     wire.engine.set_policy(sensors::Policy { partners: vec![(other, WHO.into())], ..Default::default() });

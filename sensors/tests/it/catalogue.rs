@@ -141,11 +141,11 @@ fn phones_that_try_several_dead_systems_are_no_sweep() {
     let mut wire = wire();
     let systems = (10..14).map(|host| SocketAddrV4::new([198, 51, 100, host].into(), 5060));
     let office = phone([203, 0, 113, 7], 5060, "1001");
-    let stranger = phone([203, 0, 113, 8], 5060, "2001");
+    let unknown_source = phone([203, 0, 113, 8], 5060, "2001");
     for system in systems.clone() {
-        let plain = wire.register(&stranger, None);
-        wire.send(stranger.at, system, &plain);
-        wire.send(system, stranger.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
+        let plain = wire.register(&unknown_source, None);
+        wire.send(unknown_source.at, system, &plain);
+        wire.send(system, unknown_source.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
     }
     wire.wait(Duration::from_secs(120));
     // Many sources send requests without a response, and then the office does too.
@@ -222,7 +222,7 @@ fn a9_refused_calls_to_foreign_numbers_add_up() {
 }
 
 #[test]
-fn a11_an_answered_foreign_call_by_a_stranger_is_reported() {
+fn a11_an_answered_foreign_call_by_a_unknown_source_is_reported() {
     let mut wire = wire();
     let invite = first("INVITE", ATTACKER, (PBX, "00442039967796"), 1);
     wire.exchange(ATTACKER, &invite, |request| Response::to(request, 200, "OK").build());
@@ -261,7 +261,7 @@ fn a13_a_challenge_to_a_bye_is_a_digest_leak() {
 }
 
 #[test]
-fn a14_strangers_have_two_tries_at_an_account_under_attack() {
+fn a14_unknown_sources_have_two_tries_at_an_account_under_attack() {
     let mut wire = wire();
     for host in 1..=5 {
         wire.try_to_register(&phone([192, 0, 2, host], 5060, "1001"), "wrong", Registrar::Checks);

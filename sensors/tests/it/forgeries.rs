@@ -44,7 +44,7 @@ const FORGERIES: [(&str, Forgery); 5] = [
 ];
 
 #[test]
-fn a_forger_gets_a_stranger_a_soft_block_at_most_and_a_registered_phone_nothing() {
+fn a_forger_gets_a_unknown_source_a_soft_block_at_most_and_a_registered_phone_nothing() {
     for (name, forgery) in FORGERIES {
         for is_registered in [false, true] {
             let mut wire = line();

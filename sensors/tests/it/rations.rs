@@ -82,7 +82,7 @@ fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not
 }
 
 #[test]
-fn while_many_strangers_guess_a_few_dead_lines_still_wait_for_the_next_one() {
+fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one() {
     let under_attack = || {
         let mut wire = line();
         for network in 0..20 {
@@ -428,7 +428,7 @@ fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
 }
 
 #[test]
-fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_stranger() {
+fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_unknown_source() {
     let forgeries = [
         calling_itself("friendly-scanner", ask("OPTIONS", 5060, 100)),
         ask("OPTIONS", 5060, "100'%20union%20select%201--"),

@@ -18,7 +18,7 @@ const ATTACKER: Address = [198, 51, 100, 20];
 /// Another server of alpha.
 const OWN: SocketAddrV4 = sip_at([198, 51, 100, 21]);
 const CARRIER: SocketAddrV4 = sip_at([192, 0, 2, 5]);
-const STRANGER: Address = [203, 0, 113, 12];
+const UNKNOWN_SOURCE: Address = [203, 0, 113, 12];
 
 const fn sip_at([a, b, c, d]: Address) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::new(a, b, c, d), 5060)
@@ -79,7 +79,7 @@ fn guessing(victim: SocketAddrV4, sanction: Sanction) -> (IpAddr, IpAddr, Rule, 
 }
 
 #[test]
-fn a_server_has_the_budget_of_a_stranger_and_each_victim_its_own_verdict() {
+fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict() {
     let mut wire = wire();
     // A server with many phones is one of our systems, and must still be blamed.
     for last in 1..=8 {
@@ -113,7 +113,7 @@ fn within_a_partition_only_proven_guessing_is_blocked() {
 }
 
 #[test]
-fn honest_servers_cost_no_more_than_honest_strangers() {
+fn honest_servers_cost_no_more_than_honest_unknown_sources() {
     let mut proxy = wire();
     for user in 200..206 {
         register_at(&mut proxy, &phone(ATTACKER, 5060, &user.to_string()), PBX, PASSWORD);
@@ -195,13 +195,13 @@ fn a_forged_address_gives_no_proof_standing_decoy_hit_or_block() {
     for is_marked in [false, true] {
         let mut wire = wire_with(|policy| policy.decoys = vec![IpAddr::from(*decoy.ip()).into()]);
         if is_marked {
-            wire.marked = Some(STRANGER);
+            wire.marked = Some(UNKNOWN_SOURCE);
         } else {
-            wire.cards.push((STRANGER, mac_of(ATTACKER)));
+            wire.cards.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         }
-        register_at(&mut wire, &phone(STRANGER, 5060, "100"), PBX, PASSWORD);
-        options(&mut wire, (sip_at(STRANGER), decoy), "100", None);
-        guess(&mut wire, STRANGER, OWN, 100);
+        register_at(&mut wire, &phone(UNKNOWN_SOURCE, 5060, "100"), PBX, PASSWORD);
+        options(&mut wire, (sip_at(UNKNOWN_SOURCE), decoy), "100", None);
+        guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
         let blamed: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
         // The card shows which server has relayed or forged the guesses.
         let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
@@ -212,7 +212,7 @@ fn a_forged_address_gives_no_proof_standing_decoy_hit_or_block() {
 
         // The forgery does not exempt the address either.
         (wire.marked, wire.cards) = (None, wire.cards[..3].to_vec());
-        guess(&mut wire, STRANGER, OWN, 10);
+        guess(&mut wire, UNKNOWN_SOURCE, OWN, 10);
         assert!(is_blocked(&wire));
     }
 }
@@ -232,18 +232,18 @@ fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_ha
     let copied =
         wire_with(|policy| policy.servers[0].cards[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()]));
     for mut wire in [allowed, copied] {
-        wire.cards.push((STRANGER, mac_of(ATTACKER)));
-        guess(&mut wire, STRANGER, PBX, 10);
+        wire.cards.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
+        guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
         let blocked: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
-        assert_eq!(blocked, [(STRANGER.into(), Evidence::Proven, Sanction::Block)]);
+        assert_eq!(blocked, [(UNKNOWN_SOURCE.into(), Evidence::Proven, Sanction::Block)]);
     }
 }
 
 #[test]
-fn the_partner_of_one_server_is_a_stranger_at_another() {
+fn the_partner_of_one_server_is_a_unknown_source_at_another() {
     let mut wire = wire();
-    options(&mut wire, (sip_at(ATTACKER), sip_at(STRANGER)), "100", Some(200));
+    options(&mut wire, (sip_at(ATTACKER), sip_at(UNKNOWN_SOURCE)), "100", Some(200));
     assert!(wire.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
-    guess(&mut wire, STRANGER, PBX, 10);
+    guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
     assert!(is_blocked(&wire));
 }

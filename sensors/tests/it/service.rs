@@ -104,8 +104,8 @@ fn a_ringing_call_counts_and_only_faults_of_the_system_are_failures() {
         host.answer(&sent, status, &[]);
         host.answer(&sent, status, &[]);
     }
-    let stranger = host.invite((CARRIER, PBX), "e");
-    host.answer(&stranger, 503, &[]);
+    let unknown_source = host.invite((CARRIER, PBX), "e");
+    host.answer(&unknown_source, 503, &[]);
     let summary = host.summary();
     assert_eq!((summary.calls, summary.failed_percent), (Some(0), Some(25)));
     assert_eq!(host.after(900).failed_percent, None);

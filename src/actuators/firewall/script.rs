@@ -69,7 +69,7 @@ const DYNAMIC: u32 = 0x20;
 
 /// What all unknown sources together may send to one flooded address: new phones and callers still
 /// get in, if slowly.
-const STRANGERS: Rationed = Rationed { a_second: 20, burst: 100 };
+const UNKNOWN_SOURCE_RATE: Rationed = Rationed { a_second: 20, burst: 100 };
 
 /// A rate.
 struct Rationed {
@@ -98,7 +98,7 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let is_on = |meter: &Meter| match meter.shape {
         Shape::Tftp => layout.traffic().shaped.tftp,
         Shape::Dns => layout.traffic().shaped.dns,
-        Shape::Strangers => is_awake(List::Flooded),
+        Shape::UnknownSources => is_awake(List::Flooded),
     };
     let sets = SetId::ALL.iter().filter(|set| set.list.woken_with().is_none_or(is_awake));
     let mut rules = Vec::new();
@@ -234,12 +234,12 @@ fn limit(meter: Meter, sip: &str) -> Rule {
     let (port, rate) = match meter.shape {
         Shape::Tftp => (TFTP, "10/minute burst 60 packets"),
         Shape::Dns => (DNS, "20/second burst 100 packets"),
-        Shape::Strangers => return limit_unknown_sources(meter, sip),
+        Shape::UnknownSources => return limit_unknown_sources(meter, sip),
     };
     let network = match (meter.shape, meter.family) {
-        (Shape::Tftp | Shape::Strangers, Family::V4) => "",
+        (Shape::Tftp | Shape::UnknownSources, Family::V4) => "",
         (Shape::Dns, Family::V4) => " & 255.255.255.240",
-        (Shape::Tftp | Shape::Strangers, Family::V6) => " & ffff:ffff:ffff:ffff::",
+        (Shape::Tftp | Shape::UnknownSources, Family::V6) => " & ffff:ffff:ffff:ffff::",
         (Shape::Dns, Family::V6) => " & ffff:ffff:ffff:ff00::",
     };
     // Phones of an office that start together ask for hundreds of files: those that registered
@@ -247,7 +247,7 @@ fn limit(meter: Meter, sip: &str) -> Rule {
     let home = SetId::new(List::Home, meter.family).name();
     let (source, spared) = match meter.shape {
         Shape::Tftp => (" outside home", format!("{protocol} saddr != @{home} ")),
-        Shape::Dns | Shape::Strangers => ("", String::new()),
+        Shape::Dns | Shape::UnknownSources => ("", String::new()),
     };
     Rule {
         comment: format!("limit {name} to {rate}{source}"),
@@ -266,7 +266,7 @@ fn limit(meter: Meter, sip: &str) -> Rule {
 fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
     let (name, protocol) = (meter.name(), protocol(meter.family));
     let [flooded, home] = [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
-    let Rationed { a_second, burst } = STRANGERS;
+    let Rationed { a_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
         comment: format!("limit {name} {a_second}+{burst} to {}", named(sip)),
         statement: format!(

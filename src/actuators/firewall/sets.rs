@@ -372,7 +372,7 @@ pub(super) enum Shape {
     /// Answers over DNS.
     Dns,
     /// SIP over UDP that unknown sources send to a flooded address, all of them together.
-    Strangers,
+    UnknownSources,
 }
 
 /// A set that a rule fills by itself, with the rate of each source or target.
@@ -391,8 +391,8 @@ impl Meter {
         Self { shape: Shape::Tftp, family: Family::V6 },
         Self { shape: Shape::Dns, family: Family::V4 },
         Self { shape: Shape::Dns, family: Family::V6 },
-        Self { shape: Shape::Strangers, family: Family::V4 },
-        Self { shape: Shape::Strangers, family: Family::V6 },
+        Self { shape: Shape::UnknownSources, family: Family::V4 },
+        Self { shape: Shape::UnknownSources, family: Family::V6 },
     ];
 
     /// The set's name in the kernel; its drop counter has the same name.
@@ -402,8 +402,8 @@ impl Meter {
             (Shape::Tftp, Family::V6) => "tftp6",
             (Shape::Dns, Family::V4) => "dns4",
             (Shape::Dns, Family::V6) => "dns6",
-            (Shape::Strangers, Family::V4) => "strangers4",
-            (Shape::Strangers, Family::V6) => "strangers6",
+            (Shape::UnknownSources, Family::V4) => "strangers4",
+            (Shape::UnknownSources, Family::V6) => "strangers6",
         }
     }
 
@@ -411,7 +411,7 @@ impl Meter {
     pub(super) const fn size(self) -> u32 {
         match self.shape {
             Shape::Tftp | Shape::Dns => METER_SIZE,
-            Shape::Strangers => FLOODED_SIZE,
+            Shape::UnknownSources => FLOODED_SIZE,
         }
     }
 }

@@ -100,7 +100,7 @@ impl<'a> ComputeView<'a> {
             fenced: fenced_clients(job),
             pause_ms: job.arrival().filter(|millis| *millis != 0),
             answers_sip: job.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: answers_strangers(job).filter(|_| self.compute.knows_phones_way()),
+            answers_strangers: answers_unknown_sources(job).filter(|_| self.compute.knows_phones_way()),
             check: self.point_made_by(job).and_then(|point| self.point_check(point)),
             mac_held_by: job.mac_held_by.clone(),
             problem: failure.map(vps_problem),
@@ -218,6 +218,6 @@ fn failure_and_canceller(job: &Job) -> (Option<&event::Problem>, Option<String>)
     }
 }
 
-fn answers_strangers(job: &Job) -> Option<bool> {
+fn answers_unknown_sources(job: &Job) -> Option<bool> {
     job.output_of(Step::Try).filter(|output| output.has_answered()).map(|output| *output == Output::Reached)
 }

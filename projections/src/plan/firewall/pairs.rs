@@ -27,7 +27,7 @@ pub(super) fn blocked(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<P
         *end = (*end).max(*until);
     }
     for ((source, closed), until) in ends {
-        for victim in strangers(model, source, host, now) {
+        for victim in systems_that_do_not_know(model, source, host, now) {
             let pair = Pair { source, victim, closed };
             if pairs.len() < MAX_PAIRS || pairs.contains_key(&pair) {
                 pairs.insert(pair, until);
@@ -52,7 +52,7 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
 }
 
 /// The addresses of a host's servers to which the server with this address is a stranger.
-fn strangers(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
+fn systems_that_do_not_know(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
     let compute = &model.compute;
     let Some(attacker) = compute.sender_of(source) else { return Vec::new() };
     let systems: Vec<IpAddr> = model.standing.of(source, now).map(|pair| pair.system).collect();

@@ -20,8 +20,8 @@ const MAX_SIGNS_IN_ALL: usize = 16_384;
 pub(in crate::service) const MAX_PEERS: usize = 2_048;
 const MAX_PEERS_IN_ALL: usize = 16_384;
 /// Addresses without standing get a place only while fewer are taken: of one system, and of all.
-const MAX_STRANGERS: usize = 16;
-const MAX_STRANGERS_IN_ALL: usize = 4_096;
+const MAX_UNKNOWN_SOURCES: usize = 16;
+const MAX_UNKNOWN_SOURCES_IN_ALL: usize = 4_096;
 /// The most senders of unanswered requests at one address.
 pub(in crate::service) const MAX_ASKERS: usize = 16;
 /// The most connections in a report: of one system, and of all. Segments without data, which
@@ -46,7 +46,7 @@ impl Reader {
     ) -> Option<&mut Peer> {
         let peers = &mut self.systems.get_mut(&system)?.activity.peers;
         if !peers.contains_key(&address) {
-            let is_roomy = peers.len() < MAX_STRANGERS && self.peers < MAX_STRANGERS_IN_ALL;
+            let is_roomy = peers.len() < MAX_UNKNOWN_SOURCES && self.peers < MAX_UNKNOWN_SOURCES_IN_ALL;
             if !(is_roomy || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && has_standing())) {
                 return None;
             }

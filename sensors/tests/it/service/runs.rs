@@ -119,7 +119,7 @@ fn dead_connections_outlast_a_power_cut_of_their_host_and_are_forgotten_later() 
 }
 
 #[test]
-fn strangers_connections_do_not_push_out_those_of_phones() {
+fn unknown_sources_connections_do_not_push_out_those_of_phones() {
     let (mut host, phones) = (Host::new(), office::<1>(1));
     host.sign_on_over_tcp(&phones);
     for port in 1_024..40_000 {

@@ -11,7 +11,7 @@ use crate::wire::PBX;
 
 const DAY: u64 = 86_400;
 
-fn stranger(number: u16) -> SocketAddrV4 {
+fn unknown_source(number: u16) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::from(0x6440_0000 + u32::from(number)), 5060)
 }
 
@@ -30,13 +30,13 @@ pub(super) fn ask_in_vain(host: &mut Host, phones: &[Device], meanwhile: impl Fn
 fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond() {
     let (mut host, [phone]) = (Host::with_twin(), office(1));
     host.sign_on(&[phone], 600);
-    let others = [Device { user: 7, ..phone }, Device { at: stranger(1), ..phone }];
+    let others = [Device { user: 7, ..phone }, Device { at: unknown_source(1), ..phone }];
     assert_eq!(ask_in_vain(&mut host, &others, |_| {}).responses, Works);
     host.knock(phone, 600, &[]);
     assert_eq!(host.outcomes(120).responses, Works);
     let asks_itself = |host: &mut Host| drop(host.reach(phone.at, ("OPTIONS", 100), &[]));
     assert_eq!(ask_in_vain(&mut host, &[phone], asks_itself).responses, Fails(()));
-    host.dial((stranger(1), 1), 1, 401);
+    host.dial((unknown_source(1), 1), 1, 401);
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);
     assert_eq!(host.outcomes(2 * DAY).responses, Fails(()));
@@ -66,15 +66,15 @@ fn an_outage_of_all_ends_though_a_laptop_that_had_asked_is_shut() {
 }
 
 #[test]
-fn a_flood_of_strangers_neither_raises_nor_hides_a_failure() {
+fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
     let (mut host, [phone]) = (Host::new(), office(1));
     let known = crate::wire::phone(phone.at.ip().octets(), phone.at.port(), "100");
     host.wire.try_to_register(&known, crate::wire::PASSWORD, crate::wire::Registrar::Checks);
     host.sign_on(&[phone], 600);
     let flood = |host: &mut Host| {
         for number in 0..300 {
-            host.turn_down(&[Device { at: stranger(number), ..phone }], 503);
-            host.dial((stranger(number), number), number.into(), 503);
+            host.turn_down(&[Device { at: unknown_source(number), ..phone }], 503);
+            host.dial((unknown_source(number), number), number.into(), 503);
         }
     };
     flood(&mut host);
@@ -179,7 +179,7 @@ fn the_calls_of_phones_and_of_carriers_are_judged_apart() {
     host.register_trunk(&[200]);
     (1..=5).for_each(|caller| drop(host.dial((CARRIER, caller), 600, 403)));
     host.dial((phone.at, phone.user), 600, 200);
-    host.dial((stranger(1), 1), 600, 200);
+    host.dial((unknown_source(1), 1), 600, 200);
     assert_eq!(host.outcomes(60).calls, Fails(403));
     host.dial((CARRIER, 1), 600, 180);
     assert_eq!(host.outcomes(0).calls, Works);

@@ -167,7 +167,7 @@ impl Week {
         }
     }
 
-    fn strangers(&mut self) {
+    fn unknown_sources(&mut self) {
         if self.happens_every(HOUR) {
             let scanner = self.outsider(0xc612_0000);
             for number in 0..20 {
@@ -193,7 +193,7 @@ impl Week {
             self.host.answer(&check, 200, &[]);
         }
         self.telephone();
-        self.strangers();
+        self.unknown_sources();
     }
 }
 

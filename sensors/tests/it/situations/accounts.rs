@@ -6,7 +6,7 @@ use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const AT_HOME: Address = [203, 0, 113, 130];
 const IN_A_HOTEL: Address = [203, 0, 113, 131];
-const STRANGERS: [Address; 72] = row([192, 0, 2, 100]);
+const UNKNOWN_SOURCES: [Address; 72] = row([192, 0, 2, 100]);
 const STUBBORN: Address = [192, 0, 2, 99];
 const OFFICE: Address = [203, 0, 113, 120];
 const WORKSHOP: Address = [203, 0, 113, 121];
@@ -20,7 +20,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 owner of 100 mistypes in a hotel, gives up, and succeeds after supper.",
         honest: &[AT_HOME, IN_A_HOTEL],
         attacks: &[Attack::By(STUBBORN)],
-        suspects: &STRANGERS,
+        suspects: &UNKNOWN_SOURCES,
         play: owners_of_tried_accounts,
         ..USUAL
     },
@@ -58,9 +58,9 @@ pub(super) const SITUATIONS: [Situation; 4] = [
 
 fn owners_of_tried_accounts(wire: &mut Wire) {
     let guest = phone(IN_A_HOTEL, 50_200, "100");
-    for (turn, stranger) in STRANGERS.into_iter().enumerate() {
+    for (turn, unknown_source) in UNKNOWN_SOURCES.into_iter().enumerate() {
         for user in ["100", "1000", "admin"] {
-            guess(wire, stranger, user);
+            guess(wire, unknown_source, user);
             rest(wire, 20);
         }
         match turn {

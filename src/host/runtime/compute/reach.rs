@@ -37,7 +37,7 @@ impl EngineHost {
         let compute = &self.host.views().compute;
         let job = compute.job(job)?;
         let vps = compute.vps(job.vps()?).filter(|vps| vps.is_on)?;
-        let answered_strangers = job.output_of(Step::CheckService) == Some(&Output::Reached);
+        let answered_unknown_sources = job.output_of(Step::CheckService) == Some(&Output::Reached);
         let is_moved_by_hook = compute.is_moved_by_hook(vps);
         let limit = if job.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { vps.boot_limit() };
         Some(Moved {
@@ -46,7 +46,7 @@ impl EngineHost {
             check: question_of(compute, vps, compute.required_check(vps)?)?,
             gateway: gateway_question(compute, vps),
             is_live: job.is_live(),
-            arrival: Arrival::new(answered_strangers, limit, is_moved_by_hook),
+            arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
         })
     }
 

@@ -158,13 +158,13 @@ impl EngineHost {
         loop {
             let asked_at = self.host.clocks.now().wall;
             let reply = self.ask(update.vps, update.ask.clone()).await;
-            let drops_strangers = reply == Reply::Nearby;
+            let drops_unknown_sources = reply == Reply::Nearby;
             let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
                 verdict.map_err(failed)?;
                 // Its phones have vouched for it, and a new firewall in the guest would only drop the call.
-                if !drops_strangers {
+                if !drops_unknown_sources {
                     self.call_for_update(job, TestCallOccasion::Update).await;
                 }
                 return Ok(Output::Done);

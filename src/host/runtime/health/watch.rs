@@ -68,7 +68,7 @@ pub(super) struct Watch {
     /// Whether the last question could not be asked.
     is_unreachable: bool,
     /// Whether it has answered a question from outside in this run.
-    has_answered_strangers: bool,
+    has_answered_unknown_sources: bool,
     /// Since when it has answered its questions only from nearby.
     nearby_since: Option<Duration>,
     lacks_gateway: bool,
@@ -132,11 +132,11 @@ impl Watch {
         let Some(asked) = self.asked_at else { return };
         self.is_unreachable = reply == Reply::Unknown;
         self.lacks_gateway = reply == Reply::WithoutGateway;
-        self.has_answered_strangers |= reply == Reply::Answered;
+        self.has_answered_unknown_sources |= reply == Reply::Answered;
         self.nearby_since = reply.is_only_nearby().then(|| self.nearby_since.unwrap_or(asked));
         match reply {
             Reply::Answered => self.answered(asked),
-            Reply::Nearby | Reply::WithoutGateway if self.may_drop_strangers(asked) => self.answered(asked),
+            Reply::Nearby | Reply::WithoutGateway if self.may_drop_unknown_sources(asked) => self.answered(asked),
             Reply::Silent | Reply::Nearby | Reply::WithoutGateway
                 if self.answered_at.is_none_or(|at| at < asked) =>
             {
@@ -149,11 +149,11 @@ impl Watch {
 
     /// Whether an answer from nearby is enough. It is not for a server that ignores its phones, nor
     /// for one that has stopped answering strangers and has no phone to show.
-    fn may_drop_strangers(&self, now: Duration) -> bool {
+    fn may_drop_unknown_sources(&self, now: Duration) -> bool {
         match self.phones {
             Phones::Registered | Phones::CutOff => true,
             Phones::Ignored => self.has_served_lately(now),
-            Phones::Unknown => !self.has_answered_strangers || self.nearby_since <= self.served_at,
+            Phones::Unknown => !self.has_answered_unknown_sources || self.nearby_since <= self.served_at,
         }
     }
 
@@ -164,7 +164,7 @@ impl Watch {
     /// Whether there is evidence that phones get answers. An answer from nearby is none, except on a
     /// network that has no gateway, and so no way from outside.
     pub(super) fn is_answering(&self, now: Duration) -> bool {
-        let has_no_outside = self.lacks_gateway && !self.has_answered_strangers;
+        let has_no_outside = self.lacks_gateway && !self.has_answered_unknown_sources;
         let has_witness = self.phones == Phones::Registered || self.has_served_lately(now);
         self.has_answered_lately(now) && (self.nearby_since.is_none() || has_witness || has_no_outside)
     }
@@ -173,7 +173,7 @@ impl Watch {
     pub(super) fn reach(&self, now: Duration) -> Option<Reach> {
         if self.lacks_gateway {
             Some(Reach::NoGateway)
-        } else if self.has_answered_strangers && self.nearby_since.is_none() && self.is_proven(now) {
+        } else if self.has_answered_unknown_sources && self.nearby_since.is_none() && self.is_proven(now) {
             Some(Reach::Outside)
         } else if self.has_served_lately(now) {
             Some(Reach::Phones)
@@ -185,7 +185,7 @@ impl Watch {
     /// Forgets the replies, since they were to another check.
     pub(super) fn check_changed(&mut self) {
         (self.asked_at, self.misses, self.is_unreachable) = (None, None, false);
-        self.has_answered_strangers = false;
+        self.has_answered_unknown_sources = false;
         self.nearby_since = None;
     }
 
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_drops_strangers_is_judged_by_its_phones_and_never_restarted() {
+    fn a_server_that_drops_unknown_sources_is_judged_by_its_phones_and_never_restarted() {
         use ServerCondition::{Running, Silent};
         let cases = [
             // As after an upgrade, or with a firewall from the start.

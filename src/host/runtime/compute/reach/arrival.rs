@@ -21,7 +21,7 @@ pub(super) enum Reach {
 }
 
 pub(super) struct Arrival {
-    answered_strangers: bool,
+    answered_unknown_sources: bool,
     boot_limit: Duration,
     patience: Duration,
     /// The present finding, and how long the wait had lasted when it began.
@@ -30,9 +30,9 @@ pub(super) struct Arrival {
 
 impl Arrival {
     /// A provider's hook may take minutes until the gateway knows the address.
-    pub(super) fn new(answered_strangers: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
+    pub(super) fn new(answered_unknown_sources: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
         let patience = if is_moved_by_hook { boot_limit } else { PATIENCE };
-        Self { answered_strangers, boot_limit, patience, finding: None }
+        Self { answered_unknown_sources, boot_limit, patience, finding: None }
     }
 
     /// Returns the verdict once there is one. `has_served`: it has answered a phone on this host.
@@ -48,7 +48,7 @@ impl Arrival {
         let (lack, is_over) = match reach {
             Reach::Outside => return Some(Ok(())),
             Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),
-            Reach::Nearby if !self.answered_strangers => return Some(Ok(())),
+            Reach::Nearby if !self.answered_unknown_sources => return Some(Ok(())),
             // No guess turns a move back.
             Reach::Unknown => return has_lasted.then_some(Ok(())),
             Reach::Nearby => ("it answers no SIP from outside its subnet", has_lasted),
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_may_drop_strangers_if_it_did_before_or_answers_its_phones() {
+    fn a_server_may_drop_unknown_sources_if_it_did_before_or_answers_its_phones() {
         assert_eq!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)), Ok(0));
         assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, 9 <= second)), Ok(9));
         assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Silent, 9 <= second)), Ok(9));
