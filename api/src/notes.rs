@@ -61,7 +61,7 @@ impl Notes {
     fn take_ration(&mut self, note: &RequestNoted, now: Instant) -> bool {
         let user = note.caller.user.as_ref();
         if note.requested.is_none() {
-            return self.rations.take(user.map_or(Ration::Strangers, |_| Ration::Guessers), now);
+            return self.rations.take(user.map_or(Ration::Anonymous, |_| Ration::Guessers), now);
         }
         let partitions = user.map(|user| customer_partitions(&user.partitions)).unwrap_or_default();
         self.rations.take_for(Act::Refusal, user.map(|user| user.id), partitions, now)

@@ -26,7 +26,7 @@ pub(crate) enum Act {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Ration {
     /// Records of the refused requests of all strangers.
-    Strangers,
+    Anonymous,
     /// The same for strangers who name a user, by a sign-in or an old token.
     Guessers,
     /// Lines in the host's log about refused connections.
@@ -43,7 +43,7 @@ impl Ration {
     /// How many at once, and the time for each further one.
     const fn size(&self) -> (u32, Duration) {
         let (at_once, millis) = match self {
-            Self::Strangers | Self::Guessers => (20, 60_000),
+            Self::Anonymous | Self::Guessers => (20, 60_000),
             Self::ConnectionWarnings => (1, 60_000),
             Self::User(Act::Refusal, _) => (20, 1_000),
             Self::Partition(Act::Refusal, _) => (100, 500),

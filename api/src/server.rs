@@ -208,7 +208,7 @@ impl AcceptLoop {
         S::Error: std::error::Error + Send + Sync,
     {
         // This machine has places of its own, so that strangers cannot hold up its command line.
-        let [local, strangers] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
+        let [local, remote_permits] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
         let (places, mut spares) = (Places::default(), Spares::default());
         loop {
             let accepted = tokio::select! {
@@ -217,7 +217,7 @@ impl AcceptLoop {
             };
             let Some((socket, remote)) = accepted else { continue };
             let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
-            let permit = Arc::clone(if is_local { &local } else { &strangers }).try_acquire_owned();
+            let permit = Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
             let place =
                 places.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
             let held = permit.ok().zip(place);
@@ -250,7 +250,7 @@ impl AcceptLoop {
         }
         drop(listener);
         let all = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);
-        let drained = async { (local.acquire_many(all).await, strangers.acquire_many(all).await) };
+        let drained = async { (local.acquire_many(all).await, remote_permits.acquire_many(all).await) };
         if tokio::time::timeout(self.limits.drain_time, drained).await.is_err() {
             tracing::info!("closing connections that did not end in time");
         }

@@ -60,7 +60,7 @@ pub trait Engines: super::Remotes {
 
     /// Has a host ask a network which of these addresses machines outside the cluster have;
     /// `None` if it cannot ask.
-    fn find_strangers(
+    fn find_foreign_machines(
         &self,
         host: HostId,
         network: String,

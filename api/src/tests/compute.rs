@@ -105,7 +105,7 @@ impl Engines for Figures {
     }
 
     /// In the network `BUSY`, a machine has the addresses up to 10.9.0.30. No other can be asked.
-    fn find_strangers(
+    fn find_foreign_machines(
         &self,
         _: HostId,
         network: String,

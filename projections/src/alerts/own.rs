@@ -42,7 +42,7 @@ pub struct OwnFacts {
     /// When the newest CA that it trusts ends.
     pub authority_ends: Option<Timestamp>,
     /// The machines outside the cluster that answer for addresses of its servers.
-    pub strangers: BTreeMap<IpAddr, Mac>,
+    pub foreign_machines: BTreeMap<IpAddr, Mac>,
 }
 
 /// A background task that fails.
@@ -165,7 +165,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         let Some(vps) = shown.compute.vps(server.id) else { continue };
         let is_broken = |pool: &PoolVitals| pool.pool == vps.place.pool && pool.fault.is_some();
         of_server(shown, (vps, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
-        findings.found.extend(address_conflict(vps, &facts.strangers));
+        findings.found.extend(address_conflict(vps, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
         let (listing, advice) =
@@ -183,8 +183,8 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     findings
 }
 
-fn address_conflict(vps: &Vps, strangers: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
-    let (address, mac) = vps.profile.addresses().find_map(|given| strangers.get_key_value(&given.address))?;
+fn address_conflict(vps: &Vps, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
+    let (address, mac) = vps.profile.addresses().find_map(|given| foreign_machines.get_key_value(&given.address))?;
     let name = &vps.profile.name;
     let text =
         format!("{name}: another machine, with the MAC address {mac}, answers for its address {address}");

@@ -21,7 +21,7 @@ pub enum Content {
 
 impl Content {
     /// The first entry of a folder whose name is not one of the store's own.
-    pub(super) fn stranger_in(folder: &Path, is_own: impl Fn(&str) -> bool) -> Result<Option<Self>, Problem> {
+    pub(super) fn foreign_content_in(folder: &Path, is_own: impl Fn(&str) -> bool) -> Result<Option<Self>, Problem> {
         let found = files::names(folder)?.into_iter().find(|name| !is_own(name));
         Ok(found.map(|name| Self::Foreign(folder.join(name).display().to_string())))
     }

@@ -138,8 +138,8 @@ impl Inbox {
     }
 
     /// A file among the spools that is none.
-    pub(super) fn stranger(&self) -> Result<Option<Content>, Problem> {
-        Content::stranger_in(&self.spools, |name| key_of(name).is_some())
+    pub(super) fn foreign_content(&self) -> Result<Option<Content>, Problem> {
+        Content::foreign_content_in(&self.spools, |name| key_of(name).is_some())
     }
 
     /// Removes all spools, and their folder.

@@ -185,12 +185,12 @@ impl Tree {
         let mut found = volume.or(point.map(|(vps, point)| Content::Snapshot(vps, point)));
         for folder in FOLDERS {
             found =
-                found.or(Content::stranger_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
+                found.or(Content::foreign_content_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
         }
-        let beside = Content::stranger_in(&self.home, |name| {
+        let beside = Content::foreign_content_in(&self.home, |name| {
             ["spools", manifests::FOLDER].contains(&name) || FOLDERS.contains(&name)
         })?;
-        Ok(found.or(beside).or(self.inbox.stranger()?))
+        Ok(found.or(beside).or(self.inbox.foreign_content()?))
     }
 
     pub(super) fn clear(&self) -> Result<(), Problem> {

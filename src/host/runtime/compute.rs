@@ -24,7 +24,7 @@ pub(crate) mod sip_reports;
 pub(crate) mod sites;
 mod standbys;
 pub(crate) mod state_backup;
-mod strangers;
+mod foreign_machines;
 pub(crate) mod tasks;
 pub(crate) mod test_calls;
 mod updates;

@@ -48,8 +48,8 @@ pub fn run(options: &EnumerateOptions, stop: &Stop) -> Result<AttackFigures, Att
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let ends = Ends { source: exchange.source, target: options.target };
     let mut search = Search::default();
-    let stranger = exchange.dice.roll_32().to_string();
-    let ended = search.run(&mut exchange, ends, options, stranger)?;
+    let unknown_account = exchange.dice.roll_32().to_string();
+    let ended = search.run(&mut exchange, ends, options, unknown_account)?;
     exchange.finish(ended, |exchange, answer, _| search.receive(exchange, answer))
 }
 
@@ -68,9 +68,9 @@ impl Search {
         exchange: &mut Exchange,
         ends: Ends,
         options: &EnumerateOptions,
-        stranger: String,
+        unknown_account: String,
     ) -> Result<Ended, AttackError> {
-        self.ask(exchange, ends, stranger);
+        self.ask(exchange, ends, unknown_account);
         while self.unknown.is_none() {
             if let Some(ended) = exchange.over() {
                 return Ok(ended);

@@ -36,10 +36,10 @@ pub(super) async fn submit(
             Err(error) => error.unprobed().cloned().ok_or(error)?,
         };
         let addresses = next_addresses(&app.ports.reads.views(), &unprobed, &answers);
-        let asking = app.ports.engines.find_strangers(unprobed.host, unprobed.network, addresses.clone());
-        let strangers = asking.await.unwrap_or_default();
+        let asking = app.ports.engines.find_foreign_machines(unprobed.host, unprobed.network, addresses.clone());
+        let foreign_machines = asking.await.unwrap_or_default();
         for address in addresses {
-            let holder = strangers.iter().find(|(held, _)| *held == address).map(|(_, mac)| *mac);
+            let holder = foreign_machines.iter().find(|(held, _)| *held == address).map(|(_, mac)| *mac);
             answers.push((address, holder));
         }
     }

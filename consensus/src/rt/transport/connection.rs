@@ -149,7 +149,7 @@ async fn accept_host(
         };
         let mut stream = start.into_stream(config).await.map_err(Ended::Handshake)?;
         if purpose == Purpose::Join {
-            return Ok((stream, Guest::Stranger));
+            return Ok((stream, Guest::Anonymous));
         }
         let host = match named(&shared, stream.get_ref().1.peer_certificates()) {
             Err(Ended::NotMember { host }) if shared.was_removed(host) => {
@@ -166,7 +166,7 @@ async fn accept_host(
     };
     let greeted = timeout(left, before_stop(&shared, greeting)).await.unwrap_or(Err(Ended::Mute));
     // A joining host keeps its place among the strangers.
-    let _place = matches!(greeted, Ok((_, Guest::Stranger))).then_some(place);
+    let _place = matches!(greeted, Ok((_, Guest::Anonymous))).then_some(place);
     match greeted {
         Ok((stream, Guest::Peer(host, hello))) => match hello.channel {
             Channel::Raft => admit(&shared, stream, source, hello).await,
@@ -178,7 +178,7 @@ async fn accept_host(
                 log(&ended, Some(host));
             }
         },
-        Ok((stream, Guest::Stranger)) => {
+        Ok((stream, Guest::Anonymous)) => {
             let ended = tokio::select! {
                 ended = serve::joiner(&shared, stream, source) => ended,
                 () = shared.stopped() => Ended::Stopped,
@@ -249,7 +249,7 @@ fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
 /// The client after the handshake.
 enum Guest {
     Peer(HostId, Hello),
-    Stranger,
+    Anonymous,
     Late(HostId),
 }
 

@@ -10,7 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Connections from addresses of members, far more than a cluster opens at once.
 const MAX_MEMBERS: usize = 64;
 /// Connections from all other addresses.
-const MAX_STRANGERS: usize = 64;
+const MAX_NON_MEMBERS: usize = 64;
 /// Connections of one source, enough for several joining hosts behind one address, and an eighth of
 /// all.
 const MAX_OF_SOURCE: usize = 8;
@@ -28,7 +28,7 @@ pub(super) enum Origin {
 #[derive(Clone)]
 pub(super) struct Places {
     members: Arc<Semaphore>,
-    strangers: Arc<Semaphore>,
+    non_members: Arc<Semaphore>,
     /// Number of connections of each source, never zero.
     sources: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
 }
@@ -48,7 +48,7 @@ impl Places {
     pub(super) fn new() -> Self {
         Self {
             members: Arc::new(Semaphore::new(MAX_MEMBERS)),
-            strangers: Arc::new(Semaphore::new(MAX_STRANGERS)),
+            non_members: Arc::new(Semaphore::new(MAX_NON_MEMBERS)),
             sources: Arc::default(),
         }
     }
@@ -62,7 +62,7 @@ impl Places {
             }
             Origin::Elsewhere => {
                 let counted = self.count(source_of(address))?;
-                let permit = Arc::clone(&self.strangers).try_acquire_owned().ok()?;
+                let permit = Arc::clone(&self.non_members).try_acquire_owned().ok()?;
                 Some(Place { _permit: permit, _counted: Some(counted) })
             }
         }
@@ -128,11 +128,11 @@ mod tests {
     }
 
     #[test]
-    fn strangers_cannot_take_the_members_places() {
+    fn non_members_cannot_take_the_members_places() {
         let places = Places::new();
         let all = (0..u8::MAX).map(|last| IpAddr::from([198, 51, 100, last]));
         let held: Vec<_> = all.filter_map(|source| places.take(source, Origin::Elsewhere)).collect();
-        assert_eq!(held.len(), MAX_STRANGERS);
+        assert_eq!(held.len(), MAX_NON_MEMBERS);
         let member = address("192.0.2.1");
         assert!(places.take(member, Origin::Elsewhere).is_none());
         let members: Vec<_> = (0..=MAX_MEMBERS).filter_map(|_| places.take(member, Origin::Member)).collect();

@@ -11,7 +11,7 @@ const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no addre
 const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other commands");
 const ONLY_LIMITS: Option<&str> = Some("it only lowers limits, which no simulated engine keeps");
 const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
-const NO_STRANGERS: Option<&str> = Some("the simulated networks have no machines outside the clusters");
+const NO_FOREIGN_MACHINES: Option<&str> = Some("the simulated networks have no machines outside the clusters");
 const RETIRED: Option<&str> = Some("it only keeps a position, and cannot be sent");
 
 macro_rules! commands {
@@ -84,7 +84,7 @@ commands! {
     "ChangeDataset": Asked::ChangeDataset(_) => NO_SERVER;
     "RemoveDataset": Asked::RemoveDataset(..) => DRAWN;
     "AddAddress": Asked::AddAddress(..) => DRAWN;
-    "Probed": Asked::Probed(_) => NO_STRANGERS;
+    "Probed": Asked::Probed(_) => NO_FOREIGN_MACHINES;
     "RemoveAddress": Asked::RemoveAddress(..) => DRAWN;
     "ChangeAddress": Asked::ChangeAddress(..) => DRAWN;
     "Enter": Asked::Enter(..) => DRAWN;

@@ -27,12 +27,12 @@ impl World {
         self.set_power(Side::Source, former, Power::Off);
         self.come_to_rest();
         let has_ceph = self.source.state().is_shared(&PoolRef { host: former, pool: SHARED.to_owned() });
-        let is_stranger = choice.chance(300) && !has_ceph && self.remove_named_host(former).is_some();
+        let is_new_member = choice.chance(300) && !has_ceph && self.remove_named_host(former).is_some();
         let host = self.join_as(former, choice)?;
         self.source.reinstall(former, host);
         self.fault_at = self.now;
         (0..choice.prng.below(40)).for_each(|_| self.pass());
-        self.adopt(host, is_stranger, choice);
+        self.adopt(host, is_new_member, choice);
         Some(())
     }
 
@@ -50,18 +50,18 @@ impl World {
     }
 
     /// A stranger's pool may be mounted without `storage adopt`, which would tell of its volumes.
-    fn adopt(&mut self, host: HostId, is_stranger: bool, choice: &mut Choice) -> Option<()> {
+    fn adopt(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
         let known = Vec::from_iter(self.source.state().servers().map(|vps| vps.id));
         let engine = self.source.engine(host)?;
         engine.is_unmounted = false;
-        if is_stranger {
+        if is_new_member {
             engine.disk.snapshots.clear();
             engine.disk.volumes.retain(|(id, _), _| known.contains(id));
         }
         let volumes = Vec::from_iter(engine.disk.volumes.keys().cloned());
         self.note_fault(&format!("h{host} has its pool again"));
         (0..8).for_each(|_| self.pass());
-        for (id, pool) in volumes.into_iter().filter(|_| !is_stranger || choice.chance(400)) {
+        for (id, pool) in volumes.into_iter().filter(|_| !is_new_member || choice.chance(400)) {
             if self.vps((Side::Source, id)).is_some_and(|vps| vps.place.host != host) {
                 let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
                 drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind(PoolRef { host, pool }, id)));

@@ -90,7 +90,7 @@ impl Site<'_> {
                 names.find(|name| !is_own(name)).map(Content::Foreign)
             }
             (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => {
-                Content::stranger_in(&self.records.join("mount"), |name| {
+                Content::foreign_content_in(&self.records.join("mount"), |name| {
                     [HOME, "lost+found"].contains(&name)
                 })?
             }

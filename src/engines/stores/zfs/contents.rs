@@ -28,8 +28,8 @@ impl Zfs {
                 return Ok(found);
             }
         }
-        let files = Content::stranger_in(&self.home(), |name| ["spools", manifests::FOLDER].contains(&name))?;
-        Ok(files.or(self.inbox.stranger()?))
+        let files = Content::foreign_content_in(&self.home(), |name| ["spools", manifests::FOLDER].contains(&name))?;
+        Ok(files.or(self.inbox.foreign_content()?))
     }
 
     pub(super) fn remove_leftovers(&self) -> Result<(), Problem> {

@@ -69,7 +69,8 @@ pub(super) enum PeerEngineRequest {
     Promise(u32, Vec<VpsId>),
     Borrowed,
     /// Asks which of these addresses of a network are those of machines outside the cluster.
-    Strangers(String, Vec<IpAddr>),
+    #[serde(rename = "Strangers")]
+    ForeignMachines(String, Vec<IpAddr>),
     /// Asks who has reached the ports of a server.
     Visits(VpsId),
     /// Asks for a test call to a server.
@@ -331,7 +332,7 @@ impl EngineHost {
                 PeerEngineRequest::Measure(_)
                 | PeerEngineRequest::Holdings(_)
                 | PeerEngineRequest::TestCall(_)
-                | PeerEngineRequest::Strangers(..),
+                | PeerEngineRequest::ForeignMachines(..),
             ) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
             Ok(question) => self.handle_request(from, question).await,
             Err(_) => Err("this version does not know the question".to_owned()),
@@ -368,8 +369,8 @@ impl EngineHost {
                 &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),
             ),
             PeerEngineRequest::Borrowed => serde_json::to_vec(&self.borrowed_servers().await),
-            PeerEngineRequest::Strangers(network, addresses) => {
-                let found = self.strangers_in(&network, addresses).await;
+            PeerEngineRequest::ForeignMachines(network, addresses) => {
+                let found = self.foreign_machines_in(&network, addresses).await;
                 serde_json::to_vec(&found.map_err(|problem| problem.detail)?)
             }
             PeerEngineRequest::Measure(to) => {
@@ -472,13 +473,13 @@ impl Engines for EngineHost {
         self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges).map(drop).boxed()
     }
 
-    fn find_strangers(
+    fn find_foreign_machines(
         &self,
         host: HostId,
         network: String,
         addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
-        let asking = self.request_from_host(host, PeerEngineRequest::Strangers(network, addresses));
+        let asking = self.request_from_host(host, PeerEngineRequest::ForeignMachines(network, addresses));
         async move { timeout(PROBE_TIMEOUT, asking).await.ok()?.ok() }.boxed()
     }
 

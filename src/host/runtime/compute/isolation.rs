@@ -76,7 +76,7 @@ impl IsolationTask {
         let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else { return Ok(()) };
         let answer = self.engines.query(EngineRequest::Guard(guard)).await;
         let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else { return Ok(()) };
-        self.tell_of_strangers(&guarded);
+        self.warn_of_foreign_servers(&guarded);
         let news = self.news_in(&guarded, &found);
         if news.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(news)).await }
     }
@@ -128,13 +128,13 @@ impl IsolationTask {
     }
 
     /// Only a server's own host reports its packets, and that one cannot see what another drops.
-    fn tell_of_strangers(&mut self, found: &[FilterReport]) {
+    fn warn_of_foreign_servers(&mut self, found: &[FilterReport]) {
         let host = &self.engines.host;
         let compute = &host.views().compute;
         let mut dropped = BTreeSet::new();
         for report in found {
-            let stranger = compute.vps(report.vps).filter(|vps| vps.place.host != host.identity.host);
-            let Some(vps) = stranger else { continue };
+            let foreign = compute.vps(report.vps).filter(|vps| vps.place.host != host.identity.host);
+            let Some(vps) = foreign else { continue };
             for packet in report.packets.iter().copied() {
                 dropped.insert((vps.id, packet));
                 if !self.told.contains(&(vps.id, packet)) {

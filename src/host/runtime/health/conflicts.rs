@@ -36,7 +36,7 @@ impl BackgroundTask for ConflictTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let this = self.shared.host.identity.host;
         let watched = watched_addresses(&self.shared.host.views().compute, this);
-        lock(&self.shared.strangers).retain(|address, _| watched.contains_key(address));
+        lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         for (address, network) in next_turn(watched, self.last_asked) {
             self.last_asked = Some(address);
@@ -44,12 +44,12 @@ impl BackgroundTask for ConflictTask {
         }
         for (network, addresses) in by_network {
             // A probe that fails neither begins nor ends a conflict.
-            let Some(found) = self.engines.find_strangers(this, network, addresses.clone()).await else {
+            let Some(found) = self.engines.find_foreign_machines(this, network, addresses.clone()).await else {
                 continue;
             };
-            let mut strangers = lock(&self.shared.strangers);
-            strangers.retain(|address, _| !addresses.contains(address));
-            strangers.extend(found);
+            let mut foreign_machines = lock(&self.shared.foreign_machines);
+            foreign_machines.retain(|address, _| !addresses.contains(address));
+            foreign_machines.extend(found);
         }
         TaskOutcome::ok(Next::After(INTERVAL))
     }

@@ -213,7 +213,7 @@ impl ServiceMonitor {
         look.reports
             .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
         look.reports.extend(mounts::news(compute, cluster.this));
-        look.facts.strangers = lock(&shared.strangers).clone();
+        look.facts.foreign_machines = lock(&shared.foreign_machines).clone();
         look.facts.authority_ends = host.state.certificates.borrow().ends;
         look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
         look

@@ -54,7 +54,7 @@ pub(crate) struct HealthReports {
     stores: OnceLock<Arc<Stores>>,
     knowledge: Mutex<Knowledge>,
     /// The machines outside the cluster that answer for addresses of this host's servers.
-    pub(super) strangers: Mutex<BTreeMap<IpAddr, Mac>>,
+    pub(super) foreign_machines: Mutex<BTreeMap<IpAddr, Mac>>,
     /// The last report of each member, this host too, with its time by the monotonic clock.
     reports: Mutex<BTreeMap<HostId, (Duration, Arc<HostHealth>)>>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct HealthReports {
 impl HealthReports {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
         let (sensors, stores, knowledge, reports) = Default::default();
-        Self { host, geo, sensors, stores, knowledge, strangers: Mutex::default(), reports }
+        Self { host, geo, sensors, stores, knowledge, foreign_machines: Mutex::default(), reports }
     }
 
     pub(super) fn use_stores(&self, stores: Arc<Stores>) {

@@ -72,15 +72,15 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn addresses_of_strangers(&self) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn addresses_of_foreign_machines(&self) -> impl Iterator<Item = IpAddr> {
         self.probed.iter().filter(|(_, holder)| holder.is_some()).map(|(address, _)| *address)
     }
 
-    pub(super) fn stranger_at(&self, wanted: IpAddr) -> Option<Mac> {
+    pub(super) fn foreign_machine_at(&self, wanted: IpAddr) -> Option<Mac> {
         self.probed.iter().filter(|(address, _)| *address == wanted).find_map(|(_, holder)| *holder)
     }
 
-    pub(super) fn is_mac_of_stranger(&self, mac: Mac) -> bool {
+    pub(super) fn is_mac_of_foreign_machine(&self, mac: Mac) -> bool {
         self.probed.iter().any(|(_, holder)| *holder == Some(mac))
     }
 

@@ -59,7 +59,7 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.server().gauges.connection = Some(Connection::PortUnplugged),
         serve,
     ),
-    (AlertKind::AddressConflict, hear_a_stranger, |scene| scene.facts.strangers.clear()),
+    (AlertKind::AddressConflict, hear_a_stranger, |scene| scene.facts.foreign_machines.clear()),
     (AlertKind::ServerDiskFull, |scene| scene.server().gauges.disk = filled(100), serve),
     (AlertKind::ServerDiskNearlyFull, nearly_fill_a_sized_disk, serve),
     (AlertKind::ProcessesAtLimit, |scene| scene.server().gauges.processes = filled(98), serve),
@@ -152,5 +152,5 @@ fn use_up_a_ration(scene: &mut Scene) {
 
 fn hear_a_stranger(scene: &mut Scene) {
     let address = scene.cluster.nic("pbx").addresses[0].address;
-    scene.facts.strangers.insert(address, mac(9));
+    scene.facts.foreign_machines.insert(address, mac(9));
 }

@@ -33,8 +33,8 @@ use crate::shared_files::SharedFiles;
 /// The most connections of one source at once: its transfers, and a few questions.
 const MAX_CONNECTIONS: usize = MAX_OFFERS + 4;
 /// The most bytes of a request, and its time, from a cluster that is not paired.
-const MAX_STRANGER_BYTES: usize = 1 << 10;
-const STRANGER_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_UNPAIRED_BYTES: usize = 1 << 10;
+const UNPAIRED_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a paired cluster may take for its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a server may take to stop and to get its snapshot.
@@ -81,7 +81,7 @@ impl PairingDesk for SiteDesk {
                     () = self.until_unpaired(visitor) => Err(Problem::new(ProblemCode::Invalid, "the pairing has ended")),
                 }
             } else {
-                let serving = timeout(STRANGER_TIMEOUT, self.serve_stranger(&site, visitor, &mut stream));
+                let serving = timeout(UNPAIRED_TIMEOUT, self.serve_unpaired(&site, visitor, &mut stream));
                 serving.await.unwrap_or_else(|_| Err(lost("the request took too long")))
             };
             match served {
@@ -139,13 +139,13 @@ impl SiteDesk {
         Arc::clone(own).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
     }
 
-    async fn serve_stranger(
+    async fn serve_unpaired(
         &self,
         site: &Site,
         visitor: Visitor,
         stream: &mut RawStream,
     ) -> Result<Sequel, Problem> {
-        let SiteRequest::Pair(secret) = wire::read(stream, MAX_STRANGER_BYTES).await?? else {
+        let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {
             return Err(Problem::new(ProblemCode::Invalid, "it is not paired with this cluster"));
         };
         let (secret_hash, pin) = (Sha256::digest(secret).into(), visitor.pin);

@@ -9,7 +9,7 @@ use super::host::EngineHost;
 
 impl EngineHost {
     /// The answers for these addresses, except those of servers and of a proxy.
-    pub(super) async fn strangers_in(
+    pub(super) async fn foreign_machines_in(
         &self,
         network: &str,
         mut addresses: Vec<IpAddr>,
