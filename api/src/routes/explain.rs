@@ -65,7 +65,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let reads = &app.ports.reads;
     let (this, named) = (reads.cluster().this, reads.named_by(address));
-    let (country, opened, is_partner) =
+    let (country, opened, is_known_source) =
         (reads.country_of(address), reads.opened(), reads.has_registered(address));
-    LocalFacts { country, is_partner, opened, ..crate::ports::local_facts(&reads.views(), this, &named) }
+    LocalFacts { country, is_known_source, opened, ..crate::ports::local_facts(&reads.views(), this, &named) }
 }

@@ -527,7 +527,7 @@ impl Startup<'_> {
             host: host(),
             sensors: Arc::clone(sensors),
             orders: orders.clone(),
-            partners: Partners::new(self.host.state.registered.clone()),
+            known_sources: Partners::new(self.host.state.registered.clone()),
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
             surroundings: self.config.surroundings.clone(),

@@ -28,7 +28,7 @@ pub struct LocalFacts {
     /// Its country.
     pub country: Option<Country>,
     /// Whether it is a phone or a carrier of this host, which feeds and countries spare.
-    pub is_partner: bool,
+    pub is_known_source: bool,
     /// An operator's order at the host's own shell to stop blocking.
     pub opened: Option<PanicOpened>,
     /// An administrator's order that excludes the host from protection.
@@ -105,14 +105,14 @@ impl ReadModels {
         let address = canonical(address);
         let border = match here.country.filter(|country| self.settings.current().geo.drops(*country)) {
             None => Border::Open,
-            Some(_) if here.is_partner => Border::Exempt,
+            Some(_) if here.is_known_source => Border::Exempt,
             Some(_) => Border::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
         let held = Held {
             feeds: here.feeds,
             border,
-            is_known_here: here.is_partner,
+            is_known_here: here.is_known_source,
             ..self.held(address, port, now)
         };
         let ruling = self.ruling_with(held, &blocks, port.map(|port| SocketAddr::new(address, port)));

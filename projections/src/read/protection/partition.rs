@@ -333,13 +333,13 @@ impl<'a> PartitionView<'a> {
             let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
             timed.filter(|row| is_meant(row.scope)).filter_map(|row| row.until).max()
         };
-        let country = here.country.filter(|_| !here.is_partner);
+        let country = here.country.filter(|_| !here.is_known_source);
         let of_provider = &self.views.settings.current().geo;
         let outcomes = [
             self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
             end(Scope::is_whole).map(Outcome::Blocked),
             country.filter(|country| self.lists.geo.drops(*country)).map(Outcome::CountryDenied),
-            (here.feeds.is_some() && !here.is_partner).then_some(Outcome::OnBlocklist),
+            (here.feeds.is_some() && !here.is_known_source).then_some(Outcome::OnBlocklist),
             country.filter(|country| of_provider.drops(*country)).map(Outcome::CountryDeniedByProvider),
             end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
             end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),

@@ -46,7 +46,7 @@ impl<'a> Blocks<'a> {
         let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
         let here = LocalFacts {
             country: self.geo.country_of(address),
-            is_partner: state.registered.has(projections::canonical(address), self.now),
+            is_known_source: state.registered.has(projections::canonical(address), self.now),
             opened: self.host.opened(),
             ..api::ports::local_facts(self.views, self.host.identity.host, &named)
         };

@@ -31,7 +31,7 @@ pub(crate) struct SensorPolicy {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) orders: FirewallHandle,
-    pub(crate) partners: Partners,
+    pub(crate) known_sources: Partners,
     /// Every address of the configured hosts.
     pub(crate) own: Vec<IpAddr>,
     /// Networks and systems that this host protects, as its configuration says.
@@ -77,7 +77,7 @@ impl BackgroundTask for SensorPolicy {
         let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
-            self.partners.look(&views, &self.orders, self.host.clocks.now());
+            self.known_sources.look(&views, &self.orders, self.host.clocks.now());
             if self.servers.revision != views.compute.revision() {
                 let hosts: Vec<IpAddr> =
                     views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
@@ -93,7 +93,7 @@ impl BackgroundTask for SensorPolicy {
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
         let policy = Policy { vicinity: self.vicinity(), partitions: self.passes.0.clone(), ..policy };
-        let ((partners, no_partners), protected) = (self.partners.known(), self.protected.clone());
+        let ((known_sources, no_partners), protected) = (self.known_sources.known(), self.protected.clone());
         let guests = self.guests();
         let allowlist = {
             let views = self.host.views();
@@ -102,7 +102,7 @@ impl BackgroundTask for SensorPolicy {
         };
         let policy = Policy { allowlist, ..policy };
         let followed = self.sensors.service.follow(&self.host);
-        self.sensors.set_policy(Policy { partners, no_partners, protected, followed, guests, ..policy });
+        self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
         TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
     }

@@ -49,7 +49,7 @@ pub(in crate::decide::compute) struct Loads {
     together: BTreeSet<(VpsId, VpsId)>,
 }
 
-fn partners(pairs: &BTreeSet<(VpsId, VpsId)>, id: VpsId) -> impl Iterator<Item = VpsId> {
+fn paired_with(pairs: &BTreeSet<(VpsId, VpsId)>, id: VpsId) -> impl Iterator<Item = VpsId> {
     pairs.range((id, VpsId::new([0; 16]))..=(id, VpsId::new([u8::MAX; 16]))).map(|(_, other)| *other)
 }
 
@@ -107,7 +107,7 @@ impl Loads {
     /// How many servers are on a host although they are to stay apart from this one, and how many
     /// are elsewhere although they are to stay with it.
     pub(in crate::decide::compute) fn misfits(&self, id: VpsId, host: HostId) -> (usize, usize) {
-        let hosts = |pairs| partners(pairs, id).filter_map(|other| self.hosts.get(&other));
+        let hosts = |pairs| paired_with(pairs, id).filter_map(|other| self.hosts.get(&other));
         (
             hosts(&self.apart).filter(|own| **own == host).count(),
             hosts(&self.together).filter(|own| **own != host).count(),
@@ -116,7 +116,7 @@ impl Loads {
 
     /// The same after a failover to a host. Of servers that stay together, the first one chooses.
     pub(in crate::decide::compute) fn misfits_of_copy(&self, vps: &Vps, host: HostId) -> (usize, usize) {
-        let before = partners(&self.together, vps.id).filter(|other| *other < vps.id);
+        let before = paired_with(&self.together, vps.id).filter(|other| *other < vps.id);
         let beside = before.filter(|other| self.hosts.get(other) == Some(&vps.place.host));
         let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|own| *own != host));
         (self.misfits(vps.id, host).0, elsewhere.count())
