@@ -132,9 +132,9 @@ impl BadRegistrations {
         let weighing = Weighing { striker, strike, limits, facts };
         let (triggered, pace) = (weighing.weigh(&is_on), striker.pace(strike.account));
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
-        let closes_lines =
+        let closes_stale_ports =
             !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
-        let others = striker.recent().filter(|it| closes_lines && it.port != strike.port && !it.may_pass());
+        let others = striker.recent().filter(|it| closes_stale_ports && it.port != strike.port && !it.may_pass());
         let mut outcome = Outcome {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
@@ -148,7 +148,7 @@ impl BadRegistrations {
         };
         // The leader's sum and the budgets of networks block whole addresses, so they get only
         // strikes that could here.
-        if facts.is_known || !is_new || outcome.waits || weighing.are_lines(Span::Minute) {
+        if facts.is_known || !is_new || outcome.waits || weighing.are_stale_devices(Span::Minute) {
             return Some(outcome);
         }
         let is_doubtful = matches!(strike.doubt, Doubt::Unsaid | Doubt::Barred)

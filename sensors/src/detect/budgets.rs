@@ -26,7 +26,7 @@ pub(super) const MAX_LIMIT: u32 = 1_000;
 pub(crate) const LENIENCE: u32 = 2;
 /// Past the shared budget, so many accounts may begin to fail at the port of a working phone,
 /// beside its second line.
-const FEW_NEW_LINES: usize = 7;
+const FEW_NEW_ACCOUNTS: usize = 7;
 /// The strikes of every port and line.
 pub(super) const ALL: (Option<u16>, Pace) = (None, Pace::Steady);
 
@@ -130,8 +130,8 @@ impl Weighing<'_> {
     }
 
     /// Whether all strikes within this time seem to come from a few devices with old passwords.
-    pub(super) fn are_lines(&self, span: Span) -> bool {
-        let paces = self.striker.lines(span, self.strike.at).map(|line| line.pace);
+    pub(super) fn are_stale_devices(&self, span: Span) -> bool {
+        let paces = self.striker.by_account(span, self.strike.at).map(|tracked| tracked.pace);
         (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
             || (self.facts.may_be_ours && self.striker.is_like_trunk())
     }
@@ -143,9 +143,9 @@ impl Weighing<'_> {
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
         let (evidence, count) = (evidence(sum, limit)?, sum.all());
         let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
-        let (scope, most) = match self.are_lines(span) {
+        let (scope, most) = match self.are_stale_devices(span) {
             true if strike.may_pass() => return None,
-            true if striker.lines(span, strike.at).all(|line| line.port.is_some()) => {
+            true if striker.by_account(span, strike.at).all(|tracked| tracked.port.is_some()) => {
                 (Scope::AddressPort(strike.port), Sanction::Permanent)
             }
             // Lines with a connection for each try have no port to close, and the address may be
@@ -187,9 +187,9 @@ impl Weighing<'_> {
         let of_port = striker.sum((Some(strike.port), counted), span, strike.at);
         let budget = self.shared_budget(limit);
         let pace = striker.pace(strike.account);
-        let new_lines = striker.lines(Span::Minute, strike.at).filter(|line| line.pace != Pace::Steady);
+        let new_accounts = striker.by_account(Span::Minute, strike.at).filter(|tracked| tracked.pace != Pace::Steady);
         let is_crowded =
-            || FEW_NEW_LINES < new_lines.filter(|line| line.port == NonZeroU16::new(strike.port)).count();
+            || FEW_NEW_ACCOUNTS < new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(strike.port)).count();
         let is_guess =
             pace == Pace::Guessing || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_used_up = is_guess && budget <= all.proven();

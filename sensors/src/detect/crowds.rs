@@ -49,7 +49,7 @@ impl Weighing<'_> {
     fn keeps_rations(&self) -> bool {
         let mut strikes = self.striker.recent();
         // Forgotten lines that are known as such lose their own ports, which needs no wait.
-        if !self.facts.is_registration || self.are_lines(Span::Minute) {
+        if !self.facts.is_registration || self.are_stale_devices(Span::Minute) {
             return strikes.all(|strike| !strike.is_repeated());
         }
         strikes.all(|strike| strike.earlier <= u8::from(strike.strength == Strength::Proven))

@@ -82,7 +82,7 @@ struct Tries {
 
 impl Failures {
     /// The account of the second line, unless that is forgotten.
-    fn line(&self, now: u32) -> Option<u32> {
+    fn second_line_account(&self, now: u32) -> Option<u32> {
         (now.saturating_sub(self.second.at) < HOUR).then_some(self.second_account)
     }
 
@@ -90,7 +90,7 @@ impl Failures {
     /// port and one ration of returns to spare, and registering from new ports must not renew them.
     fn inheritance(self, now: u32) -> Option<Box<Self>> {
         let replaced_closed_at = self.closed_at.max(self.replaced_closed_at);
-        let is_recent = self.line(now).is_some()
+        let is_recent = self.second_line_account(now).is_some()
             || now.saturating_sub(replaced_closed_at) < HOUR
             || 0 < self.returns.used(now);
         let Self { second, second_account, returns, .. } = self;
@@ -280,7 +280,7 @@ impl Office {
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.
     pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
         let (place, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
-        let line_of = |known: &Phone| known.failures.as_ref()?.line(seconds(now));
+        let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(seconds(now));
         let (name, is_new) = (phone.name, line_of(phone) != Some(account));
         let mut tries = Tries::default();
         if is_new && line_of(phone).is_some() {

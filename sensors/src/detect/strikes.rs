@@ -15,7 +15,7 @@ use super::{Doubt, Strength, Subject};
 const FEW_STRIKES: usize = 4;
 /// Accounts of a source that are counted by themselves, and so may be forgotten lines. Further ones
 /// are counted together.
-pub(super) const LINES: usize = 8;
+pub(super) const MAX_TRACKED_ACCOUNTS: usize = 8;
 /// Different accounts of an hour that are told apart.
 pub(super) const NAMES: usize = 32;
 /// Number of addresses of an IPv6 /64 with strikes from which on the whole /64 is charged.
@@ -46,7 +46,7 @@ pub(super) struct Striker {
     /// Strikes within the minute, oldest first.
     strikes: VecDeque<Strike>,
     /// At most [`LINES`], and one for all further accounts.
-    lines: Vec<Line>,
+    by_account: Vec<AccountFailures>,
     /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
     names: Vec<u32>,
     named_at: Timestamp,
@@ -124,7 +124,7 @@ pub(super) struct Sum {
 
 /// Strikes with one account over hours.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Line {
+pub(super) struct AccountFailures {
     /// `None`: all accounts that have no line of their own.
     account: Option<u32>,
     /// The port of all strikes, if it is always the same.
@@ -224,18 +224,18 @@ impl Striker {
         if self.may_be_barred(&strike) {
             strike.doubt = Doubt::Barred;
         }
-        let place = self.line_for(strike)?;
-        let line = self.lines.get_mut(place)?;
-        if line.last == Timestamp::ZERO {
+        let place = self.index_for(strike)?;
+        let tracked = self.by_account.get_mut(place)?;
+        if tracked.last == Timestamp::ZERO {
             // An account that gets its line late must not look as if it had just begun. At a phone's
             // port, where new ones are spared, another spelling does not make it new either.
             let is_same = |known: &&Strike| {
                 known.account == strike.account
                     || (strike.is_at_phone && known.name == strike.name && known.port != strike.port)
             };
-            self.strikes.iter().filter(is_same).for_each(|known| line.follow(known));
+            self.strikes.iter().filter(is_same).for_each(|known| tracked.follow(known));
         }
-        line.add(strike, self.strikes.iter().filter(|known| known.account == strike.account).count() + 1);
+        tracked.add(strike, self.strikes.iter().filter(|known| known.account == strike.account).count() + 1);
         self.strikes.push_back(strike);
         self.note_name(strike);
         Some(strike)
@@ -245,10 +245,10 @@ impl Striker {
     /// account that fails is refused once more, at the pace of a person.
     fn may_be_barred(&self, strike: &Strike) -> bool {
         let is_paced =
-            |line: &Line| line.account == Some(strike.account) && RETRY_GAP <= strike.at.since(line.last);
+            |tracked: &AccountFailures| tracked.account == Some(strike.account) && RETRY_GAP <= strike.at.since(tracked.last);
         strike.doubt == Doubt::Call
             && strike.strength == Strength::Proven
-            && self.lines.iter().any(is_paced)
+            && self.by_account.iter().any(is_paced)
             && self.strikes.iter().all(|known| known.account == strike.account)
     }
 
@@ -269,46 +269,46 @@ impl Striker {
     /// The place of the line that a strike counts for, new if need be. One that has been silent for an
     /// hour makes room, and any other for a line at a phone's port. It then counts on with the
     /// further accounts.
-    fn line_for(&mut self, strike: Strike) -> Option<usize> {
+    fn index_for(&mut self, strike: Strike) -> Option<usize> {
         let account = Some(strike.account);
-        let named = self.lines.iter().enumerate().filter(|(_, line)| line.account.is_some());
-        if named.clone().count() < LINES || named.clone().any(|(_, line)| line.account == account) {
-            return Some(self.enter(Line::new(account, strike)));
+        let named = self.by_account.iter().enumerate().filter(|(_, tracked)| tracked.account.is_some());
+        if named.clone().count() < MAX_TRACKED_ACCOUNTS || named.clone().any(|(_, tracked)| tracked.account == account) {
+            return Some(self.enter(AccountFailures::new(account, strike)));
         }
         let yields =
-            |line: &Line| !line.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !line.is_at_phone);
-        let Some((place, _)) = named.filter(|(_, line)| yields(line)).min_by_key(|(_, line)| line.last)
+            |tracked: &AccountFailures| !tracked.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !tracked.is_at_phone);
+        let Some((place, _)) = named.filter(|(_, tracked)| yields(tracked)).min_by_key(|(_, tracked)| tracked.last)
         else {
-            return Some(self.enter(Line::new(None, strike)));
+            return Some(self.enter(AccountFailures::new(None, strike)));
         };
-        let gone = self.lines.swap_remove(place);
-        let others = self.enter(Line { port: gone.port, ..Line::new(None, strike) });
-        let others = self.lines.get_mut(others)?;
+        let gone = self.by_account.swap_remove(place);
+        let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, strike) });
+        let others = self.by_account.get_mut(others)?;
         others.port = others.port.filter(|_| others.port == gone.port);
         others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, strike.at)), strike.at);
-        Some(self.enter(Line::new(account, strike)))
+        Some(self.enter(AccountFailures::new(account, strike)))
     }
 
     /// The place of the line with the account of this one, which is added if there is none.
-    fn enter(&mut self, new: Line) -> usize {
+    fn enter(&mut self, new: AccountFailures) -> usize {
         let place =
-            self.lines.iter().position(|line| line.account == new.account).unwrap_or(self.lines.len());
-        if place == self.lines.len() {
-            self.lines.reserve_exact(1);
-            self.lines.push(new);
+            self.by_account.iter().position(|tracked| tracked.account == new.account).unwrap_or(self.by_account.len());
+        if place == self.by_account.len() {
+            self.by_account.reserve_exact(1);
+            self.by_account.push(new);
         }
         place
     }
 
     /// The place of the line that counts the strikes of an account.
-    fn place(lines: &[Line], account: u32) -> Option<usize> {
-        let find = |account| lines.iter().position(|line| line.account == account);
+    fn place(by_account: &[AccountFailures], account: u32) -> Option<usize> {
+        let find = |account| by_account.iter().position(|tracked| tracked.account == account);
         find(Some(account)).or_else(|| find(None))
     }
 
     pub(super) fn pace(&self, account: u32) -> Pace {
-        let line = Self::place(&self.lines, account).and_then(|place| self.lines.get(place));
-        line.map_or(Pace::Guessing, |line| line.pace)
+        let tracked = Self::place(&self.by_account, account).and_then(|place| self.by_account.get(place));
+        tracked.map_or(Pace::Guessing, |tracked| tracked.pace)
     }
 
     fn note_name(&mut self, strike: Strike) {
@@ -332,21 +332,21 @@ impl Striker {
     /// Clears the strikes of requests for these users after one of them got through; after a
     /// registration also all others of its account. Returns whether there were any.
     pub(super) fn clear(&mut self, (account, users): (u32, u32), is_registered: bool) -> bool {
-        let (before, lines) = (self.strikes.len(), &mut self.lines);
+        let (before, by_account) = (self.strikes.len(), &mut self.by_account);
         self.strikes.retain(|strike| {
             let is_of_account = strike.account == account;
             let is_cleared = (strike.users == users && (is_of_account || strike.doubt == Doubt::OtherRealm))
                 || (is_registered && is_of_account);
-            let place = Self::place(lines, strike.account).filter(|_| is_cleared);
-            place.and_then(|place| lines.get_mut(place)).into_iter().for_each(|line| line.take_back(strike));
+            let place = Self::place(by_account, strike.account).filter(|_| is_cleared);
+            place.and_then(|place| by_account.get_mut(place)).into_iter().for_each(|tracked| tracked.take_back(strike));
             !is_cleared
         });
-        self.lines.retain(|line| !is_registered || line.account != Some(account));
+        self.by_account.retain(|tracked| !is_registered || tracked.account != Some(account));
         self.strikes.len() < before
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.strikes.is_empty() && self.lines.is_empty()
+        self.strikes.is_empty() && self.by_account.is_empty()
     }
 
     /// The strikes of the last minute.
@@ -355,8 +355,8 @@ impl Striker {
     }
 
     /// The lines with a strike within this time.
-    pub(super) fn lines(&self, span: Span, now: Timestamp) -> impl Iterator<Item = &Line> + Clone {
-        self.lines.iter().filter(move |line| line.is_within(span, now))
+    pub(super) fn by_account(&self, span: Span, now: Timestamp) -> impl Iterator<Item = &AccountFailures> + Clone {
+        self.by_account.iter().filter(move |tracked| tracked.is_within(span, now))
     }
 
     /// The strikes of the last minute that `is_wanted`.
@@ -373,8 +373,8 @@ impl Striker {
             return self.sum_of(|strike| port.is_none_or(|port| strike.port == port) && counts(strike));
         }
         let there =
-            self.lines.iter().filter(|line| port.is_none_or(|port| line.port == NonZeroU16::new(port)));
-        there.filter(|line| line.pace <= pace).fold(Sum::default(), |sum, line| sum.and(line.sum(span, now)))
+            self.by_account.iter().filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
+        there.filter(|tracked| tracked.pace <= pace).fold(Sum::default(), |sum, tracked| sum.and(tracked.sum(span, now)))
     }
 
     /// Different accounts whose password was wrong within the hour.
@@ -383,13 +383,13 @@ impl Striker {
     }
 
     pub(super) fn has_several_accounts(&self) -> bool {
-        1 < self.lines.len()
+        1 < self.by_account.len()
     }
 
     /// Whether this looks like a telephone system with a wrong password for its trunk: one account
     /// and one port, evenly spaced, seconds apart.
     pub(super) fn is_like_trunk(&self) -> bool {
-        let [Line { port, gaps, .. }] = self.lines.as_slice() else { return false };
+        let [AccountFailures { port, gaps, .. }] = self.by_account.as_slice() else { return false };
         port.is_some()
             && STEADY_TRIES <= gaps.count + 1
             && gaps.are_over(TRUNK_GAP, Duration::ZERO)
@@ -402,7 +402,7 @@ impl Striker {
     }
 }
 
-impl Line {
+impl AccountFailures {
     fn new(account: Option<u32>, strike: Strike) -> Self {
         let (port, Strike { is_connected, is_at_phone, .. }) = (NonZeroU16::new(strike.port), strike);
         let (sums, gaps) = Default::default();

@@ -133,7 +133,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         if charge.rule == Rule::Enumeration {
-            if self.may_be_removed_lines(place.0, &charge, seen) {
+            if self.may_be_removed_accounts(place.0, &charge, seen) {
                 return self.await_success(place, charge, seen, findings);
             }
             seen = self.stop_waiting((place.0, Rule::Enumeration), seen);

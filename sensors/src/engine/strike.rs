@@ -80,7 +80,7 @@ impl Engine {
         let may_return =
             facts.neighbours.port == Port::Idle && (doubt == Doubt::Unsaid || rejected.is_forbidden());
         match self.protected.excuse((path, facts.neighbours.port), (attempt, doubt), seen.now) {
-            Some(Excuse::Slow { is_steady: true }) => return self.note_line(rejected, findings),
+            Some(Excuse::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
             Some(Excuse::NotThePassword | Excuse::Slow { is_steady: false }) => return,
             Some(Excuse::Perhaps) => strength = Strength::Weak,
             None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
@@ -114,7 +114,7 @@ impl Engine {
             self.bad_registrations.note_user(ends, facts, rejected.owner().user);
         }
         if outcome.is_stale {
-            self.note_line(rejected, findings);
+            self.note_stale_device(rejected, findings);
         }
         if outcome.may_be_forged {
             let charge = self.charge_of(rejected, Rule::BadRegistrations);
@@ -159,7 +159,7 @@ impl Engine {
     }
 
     /// Reports a forgotten line by its account.
-    fn note_line(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
+    fn note_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
         if rejected.message.is_some() {
             let charge = self.charge_of(rejected, Rule::SlowGuessing);
             let about = (NoteKind::StaleCredential, rejected.attempt.account);

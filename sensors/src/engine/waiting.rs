@@ -21,7 +21,7 @@ use crate::transaction::Path;
 const MAX_WAITING: usize = 256;
 /// How long a success is awaited after the last failure. A gateway that starts its lines more
 /// slowly stays within the budget of a minute.
-const NEXT_LINE: Duration = Duration::from_secs(10);
+const SUCCESS_WAIT: Duration = Duration::from_secs(10);
 /// How long further failures prolong a wait.
 const LONGEST_START: Duration = Duration::from_secs(60);
 
@@ -78,7 +78,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let neighbours = self.neighbours(place, seen);
-        let mut waiter = Waiter { due: seen.now.after(NEXT_LINE), place, charge, seen, neighbours };
+        let mut waiter = Waiter { due: seen.now.after(SUCCESS_WAIT), place, charge, seen, neighbours };
         let waiting = &mut self.waiting.for_success;
         let position = waiting.iter().position(|earlier| earlier.is_about(place.0, waiter.charge.rule));
         let earlier = position.and_then(|position| waiting.get(position));
@@ -101,7 +101,7 @@ impl Engine {
 
     /// Whether a charge of enumeration may be about the first lines of a gateway, which a system
     /// refuses without asking for a password because they were removed.
-    pub(super) fn may_be_removed_lines(&mut self, path: Path, charge: &Charge, seen: Seen) -> bool {
+    pub(super) fn may_be_removed_accounts(&mut self, path: Path, charge: &Charge, seen: Seen) -> bool {
         charge.attack == AttackKind::Register
             && charge.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
             && !self.has_business(path, seen)

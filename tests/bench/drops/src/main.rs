@@ -190,7 +190,7 @@ fn spent() -> anyhow::Result<u64> {
 /// The number of received frames.
 fn received() -> anyhow::Result<u64> {
     let devices = std::fs::read_to_string("/proc/self/net/dev")?;
-    let counts = devices.lines().find_map(|line| line.trim().strip_prefix(HERE)).context("the device")?;
+    let counts = devices.by_account().find_map(|line| line.trim().strip_prefix(HERE)).context("the device")?;
     Ok(counts.split_whitespace().nth(2).context("its count")?.parse()?)
 }
 
