@@ -141,7 +141,7 @@ pub struct Watched {
 
 /// What an agent knows of a watched server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sighting {
+pub struct WatchStatus {
     /// The server.
     pub vps: VpsId,
     /// The epoch of its order.
@@ -158,7 +158,8 @@ pub struct Findings {
     /// The networks of which it knows enough, by name.
     pub paths: Vec<(String, GuestPath)>,
     /// The servers that it asks for, or claims for a takeover.
-    pub sightings: Vec<Sighting>,
+    #[serde(rename = "sightings")]
+    pub watch_statuses: Vec<WatchStatus>,
     /// The networks of `paths` whose gateway answers no probe, although nothing says that the
     /// uplink is lost.
     #[serde(default)]

@@ -146,18 +146,18 @@ pub struct Engine {
 
 /// A message and the way it came.
 #[derive(Clone, Copy)]
-struct Sighting<'m, 'b> {
+struct CapturedMessage<'m, 'b> {
     message: &'m Message<'b>,
     path: Path,
     source_port: u16,
     /// The connection proves the sender's address.
     is_proven: bool,
-    seen: Seen,
+    seen: PacketContext,
 }
 
 /// When and where a packet was seen.
 #[derive(Clone, Copy)]
-struct Seen {
+struct PacketContext {
     /// The engine's clock.
     now: Timestamp,
     /// The frame's timestamp.
@@ -175,14 +175,14 @@ struct Seen {
     card: Option<CardId>,
 }
 
-impl Seen {
+impl PacketContext {
     /// For a finding that no frame of its own shows.
     const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
         Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, card: None }
     }
 }
 
-impl Sighting<'_, '_> {
+impl CapturedMessage<'_, '_> {
     /// Whether the capture may have cut off some headers.
     fn is_in_part(&self) -> bool {
         self.seen.is_cut && self.message.defects.has(Defect::Unfinished)
@@ -275,12 +275,12 @@ impl Engine {
             return;
         }
         let (packet, tunnel) = packet::decode(frame);
-        self.packet(packet, Seen { is_tunnelled: tunnel.is_some(), ..seen }, findings);
+        self.packet(packet, PacketContext { is_tunnelled: tunnel.is_some(), ..seen }, findings);
     }
 
     /// Counts a frame, and runs the checks that are due at its time.
     #[inline(always)]
-    fn begin(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) -> Seen {
+    fn begin(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) -> PacketContext {
         let now = self.timeline.advance(frame.at);
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
@@ -290,12 +290,12 @@ impl Engine {
         if self.service.is_on() {
             self.sender = crate::servers::sender_of(frame).unwrap_or(0);
         }
-        Seen { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, card }
+        PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, card }
     }
 
     /// Whether a server's card has sent a packet with these addresses, and may not use the first.
     #[inline(always)]
-    fn is_forged(&self, ends: (IpAddr, IpAddr), seen: Seen) -> bool {
+    fn is_forged(&self, ends: (IpAddr, IpAddr), seen: PacketContext) -> bool {
         seen.card.is_some_and(|card| self.servers.is_forged(card, ends))
     }
 
@@ -371,7 +371,7 @@ impl Engine {
     fn is_blocked(
         &mut self,
         (source, to): (IpAddr, IpAddr),
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) -> bool {
         let passes =
@@ -396,7 +396,7 @@ impl Engine {
     }
 
     /// Handles a packet of a frame, or one reassembled from fragments.
-    fn packet(&mut self, packet: Packet<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+    fn packet(&mut self, packet: Packet<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         if packet.ends().is_some_and(|ends| self.is_forged(ends, seen)) {
             return self.forged_packet(&packet, seen);
         }
@@ -415,7 +415,7 @@ impl Engine {
                     self.statistics.reassembled += 1;
                     let (packet, tunnel) = packet::decode_whole(&whole);
                     let is_tunnelled = seen.is_tunnelled || tunnel.is_some();
-                    self.packet(packet, Seen { is_tunnelled, ..seen }, findings);
+                    self.packet(packet, PacketContext { is_tunnelled, ..seen }, findings);
                 }
             }
             Packet::Unreachable(path) => self.unreachable(path, seen),
@@ -425,7 +425,7 @@ impl Engine {
     }
 
     #[inline(always)]
-    fn datagram(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+    fn datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let ends =
             || [(datagram.source, datagram.source_port), (datagram.destination, datagram.destination_port)];
         if self.setting.is_forwarded(Protocol::Udp, ends) {
@@ -448,7 +448,7 @@ impl Engine {
         }
     }
 
-    fn segment(&mut self, segment: &Segment<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+    fn segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
         if self
             .setting
@@ -465,7 +465,7 @@ impl Engine {
             self.protected.hang_up(segment.path(), source_port, seen.now);
         }
         // The stream reader returns whole messages only.
-        let seen = Seen { is_cut: false, ..seen };
+        let seen = PacketContext { is_cut: false, ..seen };
         self.streams.add(segment);
         let mut has_hello = false;
         while let Some(item) = self.streams.next_item(&segment.direction()) {
@@ -517,12 +517,12 @@ impl Engine {
         self.cover_report(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
-        let seen = Seen { is_cut: true, ..Seen::later(now, at, self.statistics.packets) };
+        let seen = PacketContext { is_cut: true, ..PacketContext::later(now, at, self.statistics.packets) };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }
 
     #[inline]
-    fn message(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: Seen, findings: &mut Vec<Finding>) {
+    fn message(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: PacketContext, findings: &mut Vec<Finding>) {
         let is_short = datagram.payload.len() < SHORTEST;
         let count = match sip::shape(datagram.payload) {
             Shape::Keepalive => return self.statistics.keepalives += 1,
@@ -568,35 +568,35 @@ impl Engine {
         &mut self,
         (message, method, datagram): (&Message<'_>, &[u8], &Datagram<'_>),
         origin: Origin,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         let ports = self.setting.ports(origin);
         let is_to_sip = ports.has(datagram.destination_port);
         let is_from_sip = ports.has(datagram.source_port);
         let is_proven = origin.is_proven();
-        let sighting = |path, source_port| Sighting { message, path, source_port, is_proven, seen };
+        let captured = |path, source_port| CapturedMessage { message, path, source_port, is_proven, seen };
         match message.start {
             StartLine::Request { .. } => {
-                let sighting = sighting(datagram.path(), datagram.source_port);
+                let captured = captured(datagram.path(), datagram.source_port);
                 if is_from_sip && method == b"BYE" {
-                    self.note_bye(&sighting);
+                    self.note_bye(&captured);
                 }
                 if is_to_sip {
                     self.effects.count_request(datagram.source);
-                    self.request(&sighting, kind_of(method), findings);
+                    self.request(&captured, kind_of(method), findings);
                 }
             }
             StartLine::Response { status, .. } => {
                 if is_to_sip && matches!(status, 401 | 407) {
-                    self.challenge_of_victim(&sighting(datagram.path(), datagram.source_port), findings);
+                    self.challenge_of_victim(&captured(datagram.path(), datagram.source_port), findings);
                 }
                 if is_from_sip && status >= 200 {
-                    let sighting = sighting(datagram.path_back(), datagram.destination_port);
+                    let captured = captured(datagram.path_back(), datagram.destination_port);
                     if self.effects.may_be_blocked(datagram.destination) {
-                        self.check_effect(&sighting, status, origin);
+                        self.check_effect(&captured, status, origin);
                     }
-                    self.answer(&sighting, status, findings);
+                    self.answer(&captured, status, findings);
                 } else if !is_from_sip && origin == Origin::Datagram {
                     self.cover_datagram(datagram, seen);
                 }
@@ -604,8 +604,8 @@ impl Engine {
         }
     }
 
-    fn note_bye(&mut self, sighting: &Sighting<'_, '_>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn note_bye(&mut self, captured: &CapturedMessage<'_, '_>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if let Some(branch) = message.branch() {
             self.leaks.sent(path.source, path.victim, branch, seen.now);
         }

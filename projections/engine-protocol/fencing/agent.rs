@@ -296,7 +296,7 @@ impl Agent {
 
     /// What the agent knows now. Its shell adds what it knows of the host.
     pub fn findings(&self, now: Duration) -> Findings {
-        let mut findings = Findings { sightings: self.watching.sightings(now), ..Findings::default() };
+        let mut findings = Findings { watch_statuses: self.watching.watch_statuses(now), ..Findings::default() };
         for (name, probe) in &self.probes {
             let Some(path) = probe.path(now) else { continue };
             if path.gateway.is_none() && probe.is_outvoted(now) {

@@ -545,7 +545,7 @@ impl Command {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
-        let seen = denylist::Sighting { host: self.origin.host, at: self.observed_at };
+        let seen = denylist::Observer { host: self.origin.host, at: self.observed_at };
         let (by, at) = (self.by.actor.clone(), now.log);
         match self.body.clone() {
             CommandBody::Observe(event) => Ok(denylist::observe(model, event, (id, seen), at)),

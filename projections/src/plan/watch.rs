@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    Duty, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, Sighting,
+    Duty, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, WatchStatus,
     SipTarget, Watched,
 };
 use ipnet::IpNet;
@@ -182,17 +182,17 @@ impl Watch {
         self.note_verdicts(found);
         let paths = found.paths.iter().filter_map(|(name, path)| self.path_news(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
-        let seen = BTreeMap::from_iter(found.sightings.iter().map(|own| (own.vps, own)));
-        let sighting = |vps: &Vps| {
+        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.vps, own)));
+        let watch_status = |vps: &Vps| {
             let is_asked = |own: &Watched| (own.vps, own.holder) == (vps.id, vps.place.host);
-            let current = |own: &&Sighting| own.epoch == compute.settled_epoch(vps);
+            let current = |own: &&WatchStatus| own.epoch == compute.settled_epoch(vps);
             seen.get(&vps.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
         let news = |vps: &Vps| {
             let (known, is_down) =
                 (logged.get(&vps.id).copied(), compute.down_since(vps.place.host).is_some());
-            let answer = match sighting(vps) {
+            let answer = match watch_status(vps) {
                 // An answer during a short pause of the pings is not worth an entry.
                 Some(own) => own.answers.filter(|answers| !answers || is_down || known.is_some()),
                 // The findings are from before the last change of its epoch.
@@ -207,7 +207,7 @@ impl Watch {
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
             let job = compute.job(*id).filter(|job| compute.may_lapse(job))?;
             let vps = compute.vps(job.vps()?).filter(|vps| compute.needs_claims(vps))?;
-            let is_over = sighting(vps)?.is_fenced && *since + takeover_wait(compute, vps) <= now;
+            let is_over = watch_status(vps)?.is_fenced && *since + takeover_wait(compute, vps) <= now;
             is_over.then_some(Report::Step {
                 job: *id,
                 step: Step::Stop,

@@ -6,7 +6,7 @@ use sip::{Branch, Message};
 use super::charge::Charge;
 use super::request::is_within_rate;
 use super::strike::Rejected;
-use super::{Engine, Sighting, kind_of};
+use super::{Engine, CapturedMessage, kind_of};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
@@ -54,23 +54,23 @@ impl<'a> Challenges<'a> {
 
 impl Engine {
     /// Handles a final response of a victim.
-    pub(super) fn answer(&mut self, sighting: &Sighting<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    pub(super) fn answer(&mut self, captured: &CapturedMessage<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         self.visibility.answered((path.victim, path.victim_port), path.source, seen.now);
         let kind = kind_of(method_of(message));
         let has_clients = self.visibility.has_clients(path.victim);
         if !has_clients {
-            self.partner_answered(sighting, kind, findings);
+            self.partner_answered(captured, kind, findings);
         }
         let is_challenge = matches!(status, 401 | 407);
         // Most responses to OPTIONS need no branch.
         let needs_branch = is_challenge || kind == AttackKind::Invite || self.transactions.awaits(kind);
         let branch = if needs_branch { message.checked_branch() } else { Branch::default() };
         if kind == AttackKind::Invite && !seen.is_tunnelled {
-            self.note_tag(sighting, branch, status);
+            self.note_tag(captured, branch, status);
         }
         let challenges = if is_challenge { Challenges::of(message) } else { Challenges::default() };
-        if is_challenge && challenges.realm.is_none() && sighting.is_in_part() {
+        if is_challenge && challenges.realm.is_none() && captured.is_in_part() {
             // The missing part may have said that only the nonce was too old.
             return;
         }
@@ -93,34 +93,34 @@ impl Engine {
                 if let Some(source) = self.sources.get(path.source).filter(|source| source.attempt == key) {
                     source.attempt = 0;
                 }
-                self.judged(sighting, &attempt, judgement, findings);
+                self.judged(captured, &attempt, judgement, findings);
                 if attempt.is_invented() {
-                    self.answer_to_question(sighting, kind, answer, findings);
+                    self.answer_to_question(captured, kind, answer, findings);
                 }
             }
             Answered::Unknown
                 if self.is_exempt(path) || self.forged.has(path.source, path.victim, seen.now) =>
             {
-                self.answer_to_server(sighting, answer, findings);
+                self.answer_to_server(captured, answer, findings);
             }
-            Answered::Unknown => self.answer_to_question(sighting, kind, answer, findings),
+            Answered::Unknown => self.answer_to_question(captured, kind, answer, findings),
             Answered::Again => {}
         }
         // Only after the judgement: the source did not have this nonce yet when it sent the
         // request.
         if is_challenge && !seen.is_tunnelled {
-            self.note_challenges(sighting, (kind, branch, has_clients), &challenges);
+            self.note_challenges(captured, (kind, branch, has_clients), &challenges);
         }
     }
 
     #[inline]
     fn note_challenges(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (kind, branch, has_clients): (AttackKind, Branch<'_>, bool),
         challenges: &Challenges<'_>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if matches!(kind, AttackKind::Invite | AttackKind::Other) {
             self.challenged.note(self.challenge_of(message, path, kind));
         }
@@ -144,8 +144,8 @@ impl Engine {
     }
 
     /// Notes the tag of a response to an INVITE.
-    fn note_tag(&mut self, sighting: &Sighting<'_, '_>, branch: Branch<'_>, status: u16) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn note_tag(&mut self, captured: &CapturedMessage<'_, '_>, branch: Branch<'_>, status: u16) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let Some(tag) = message.to().and_then(|to| to.tag()) else { return };
         let fields = || [branch.value, message.call_id(), message.from().and_then(|from| from.tag())];
         let origin = match status {
@@ -163,12 +163,12 @@ impl Engine {
 
     fn judged(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
         judgement: Judgement,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let (pair, request) = ((path.source, path.victim), (attempt.account as u32, attempt.users));
         let is_registration = attempt.kind == AttackKind::Register;
         match judgement {
@@ -183,7 +183,7 @@ impl Engine {
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
                 if self.protected.succeeded(path, attempt, seen.now) || had_failed {
                     self.accounts.succeeded(attempt.account, Subject::of(path.source), seen.now);
-                    self.note_crowded(sighting, findings);
+                    self.note_crowded(captured, findings);
                 }
                 let victim = self.sources.victim_hash(path.victim);
                 self.sources.succeed(path.source, victim);
@@ -194,7 +194,7 @@ impl Engine {
                 }
             }
             Judgement::Strike(strength, doubt) => {
-                self.strike(&Rejected::of(sighting, attempt), (strength, doubt), findings);
+                self.strike(&Rejected::of(captured, attempt), (strength, doubt), findings);
             }
         }
     }
@@ -202,19 +202,19 @@ impl Engine {
     /// A response to a request without credentials, or to one that was not captured.
     fn answer_to_question(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         answer: Answer,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
             // Anybody can send one of our systems a response that it never asked for.
             let is_ours =
                 self.setting.is_protected(path.source) || self.visibility.has_responded(path.source);
             // A server's host sees its requests, and its root can make it send responses anywhere.
             if !is_ours && !self.is_between_servers && !self.servers.has(path.victim) {
-                self.response_only(sighting, answer, findings);
+                self.response_only(captured, answer, findings);
             }
             return;
         }
@@ -223,26 +223,26 @@ impl Engine {
             return;
         }
         if answer.status == NO_SUCH_CALL {
-            return self.unknown_dialog(sighting, kind, findings);
+            return self.unknown_dialog(captured, kind, findings);
         }
-        self.answer_about_user(sighting, kind, answer, findings);
+        self.answer_about_user(captured, kind, answer, findings);
     }
 
     /// A response that tells the source whether the user it asked for exists.
     #[inline(always)]
     fn answer_about_user(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         answer: Answer,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let asked = message.to().map(|to| to.user()).unwrap_or_default();
-        let callee = self.callee(sighting, asked);
+        let callee = self.callee(captured, asked);
         let is_misdialled = kind == AttackKind::Invite
             && matches!(answer.status, 404 | 484 | 604)
-            && self.is_misdialled(sighting, (asked, callee.user));
+            && self.is_misdialled(captured, (asked, callee.user));
         let limits = &self.setting.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
@@ -255,15 +255,15 @@ impl Engine {
             return;
         };
         source.heard(callee.victim);
-        let (is_connected, is_proven) = (sighting.is_proven, source.note_proof(sighting.is_proven, seen.now));
-        let sighting = &Sighting { is_proven, ..*sighting };
+        let (is_connected, is_proven) = (captured.is_proven, source.note_proof(captured.is_proven, seen.now));
+        let captured = &CapturedMessage { is_proven, ..*captured };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
                 source.challenged(callee.user, kind == AttackKind::Other && is_own(), seen.now);
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
-            _ if is_misdialled => return self.check_prefix_walk(sighting, (asked, false), findings),
+            _ if is_misdialled => return self.check_prefix_walk(captured, (asked, false), findings),
             (403 | 404 | 604, AttackKind::Register)
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_own() =>
@@ -285,10 +285,10 @@ impl Engine {
             (200..=299, AttackKind::Options) => return source.find(),
             (_, AttackKind::Options) => source.answered(callee, limits, seen.now),
             (200..=299, AttackKind::Register | AttackKind::Invite) => {
-                return self.accepted(sighting, kind, answer.status, findings);
+                return self.accepted(captured, kind, answer.status, findings);
             }
             (200..=299, AttackKind::Other) if asks_for_somebody => {
-                return self.accepted(sighting, kind, answer.status, findings);
+                return self.accepted(captured, kind, answer.status, findings);
             }
             // The callee is busy or declined, so the victim lets this source call.
             (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => return source.forgive(ANSWERED_CALL),
@@ -296,20 +296,20 @@ impl Engine {
         }
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if kind == AttackKind::Invite {
-            self.check_foreign_call(sighting, asked, answer.status, findings);
+            self.check_foreign_call(captured, asked, answer.status, findings);
         } else if matches!(answer.status, 403 | 404 | 604) {
-            self.walk(sighting, (kind, callee.user, is_own()), findings);
+            self.walk(captured, (kind, callee.user, is_own()), findings);
         }
         if has_enough_to_judge {
-            self.judge_requests(sighting, kind, findings);
+            self.judge_requests(captured, kind, findings);
         }
     }
 
     /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
     /// written as carriers do, and the source has not used up its ration of such calls.
     #[cold]
-    fn is_misdialled(&mut self, sighting: &Sighting<'_, '_>, (asked, user): (&[u8], u32)) -> bool {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn is_misdialled(&mut self, captured: &CapturedMessage<'_, '_>, (asked, user): (&[u8], u32)) -> bool {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
         is_whole_number(asked)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
@@ -320,12 +320,12 @@ impl Engine {
     /// The victim accepted a request without credentials, so the source has business there.
     fn accepted(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         status: u16,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, .. } = *sighting;
+        let CapturedMessage { message, path, .. } = *captured;
         let victim = self.sources.victim_hash(path.victim);
         self.sources.succeed(path.source, victim);
         if kind == AttackKind::Invite {
@@ -335,7 +335,7 @@ impl Engine {
                 source.forgive(ANSWERED_CALL);
             }
             let asked = message.to().map(|to| to.user()).unwrap_or_default();
-            self.check_foreign_call(sighting, asked, status, findings);
+            self.check_foreign_call(captured, asked, status, findings);
         }
     }
 
@@ -343,11 +343,11 @@ impl Engine {
     /// flood of invented dialogs. If the victim's responses are not seen, its dialogs are unknown.
     pub(super) fn unknown_dialog(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, is_proven, seen, .. } = *sighting;
+        let CapturedMessage { path, is_proven, seen, .. } = *captured;
         let limits = &self.setting.policy.limits;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
@@ -359,22 +359,22 @@ impl Engine {
         };
         if !is_within {
             let charge = Charge::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
-            self.charge_message(sighting, charge, findings);
+            self.charge_message(captured, charge, findings);
         }
     }
 
     /// Rates a call without credentials to a foreign number.
     fn check_foreign_call(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         user: &[u8],
         status: u16,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         let is_refused = matches!(status, 401 | 403 | 404 | 407 | 484);
         if is_refused {
-            self.check_prefix_walk(sighting, (user, !matches!(status, 404 | 484)), findings);
+            self.check_prefix_walk(captured, (user, !matches!(status, 404 | 484)), findings);
         }
         if !is_foreign(user)
             || self.protected.has(path.source, path.victim, seen.now)
@@ -385,51 +385,51 @@ impl Engine {
             return;
         }
         if !is_refused {
-            let charge = Charge::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(sighting);
+            let charge = Charge::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
             let about = (NoteKind::CallFromUnknown, 0);
-            return self.note((path, sighting.source_port), about, (&charge, seen), findings);
+            return self.note((path, captured.source_port), about, (&charge, seen), findings);
         }
-        self.foreign_call_refused(sighting, Count::Points, findings);
+        self.foreign_call_refused(captured, Count::Points, findings);
     }
 
     /// Counts a refused call to a foreign number.
     pub(super) fn foreign_call_refused(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         count: Count,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, is_proven, seen, .. } = *sighting;
+        let CapturedMessage { path, is_proven, seen, .. } = *captured;
         let limit = self.setting.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
         let count = source.and_then(|source| source.offend(count, FOREIGN_CALL, limit, seen.now));
         if let Some(count) = count {
             let charge = Charge::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
-            self.charge_message(sighting, charge, findings);
+            self.charge_message(captured, charge, findings);
         }
     }
 
     /// A response to a REGISTER where requests are not captured. The source is the receiver of the
     /// response, and its address may be forged.
-    fn response_only(&mut self, sighting: &Sighting<'_, '_>, answer: Answer, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn response_only(&mut self, captured: &CapturedMessage<'_, '_>, answer: Answer, findings: &mut Vec<Finding>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let call = self.key.hash(Purpose::Transaction).bytes(message.call_id().unwrap_or_default()).finish();
         let cseq = message.cseq().map_or(0, |cseq| cseq.number);
         let response = (cseq, answer.status, answer.is_stale);
         let inferred = self.one_way.answered(path.source, call, response, seen.now);
-        let attempt = self.attempt_unseen(sighting);
+        let attempt = self.attempt_unseen(captured);
         match inferred {
             Inferred::Nothing => {}
-            Inferred::Accepted => self.judged(sighting, &attempt, Judgement::Success, findings),
+            Inferred::Accepted => self.judged(captured, &attempt, Judgement::Success, findings),
             Inferred::Rejected => {
-                self.judged(sighting, &attempt, Judgement::Strike(Strength::Unproven, Doubt::None), findings);
+                self.judged(captured, &attempt, Judgement::Strike(Strength::Unproven, Doubt::None), findings);
             }
         }
     }
 
     /// An attempt as far as the response describes it.
-    fn attempt_unseen(&self, sighting: &Sighting<'_, '_>) -> Attempt {
-        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
+    fn attempt_unseen(&self, captured: &CapturedMessage<'_, '_>) -> Attempt {
+        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         let owner = message.to().map(|to| to.parts()).unwrap_or_default();
         let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
         let (account, name) = (account.lower_case(owner.host).finish(), self.name(owner.user));
@@ -456,8 +456,8 @@ impl Engine {
     }
 
     /// A peer challenges a request of the victim, perhaps to get a hash of its password.
-    pub(super) fn challenge_of_victim(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    pub(super) fn challenge_of_victim(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let is_bye = message.cseq().is_some_and(|cseq| cseq.method == b"BYE");
         let branch = message.branch().unwrap_or_default();
         if !is_bye || self.is_exempt(path) || self.protected.has(path.victim, path.source, seen.now) {
@@ -466,7 +466,7 @@ impl Engine {
         if !seen.is_tunnelled && self.leaks.is_leak(path.victim, path.source, branch, seen.now) {
             // The challenge repeats the branch of a request that went to this address only.
             let charge = Charge::new(Rule::DigestLeak, AttackKind::Other, true, 1);
-            self.charge_message(sighting, charge, findings);
+            self.charge_message(captured, charge, findings);
         }
     }
 }

@@ -18,7 +18,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::standing::Consequence;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::reports::Place;
 use crate::detect::{Subject, line};
 use crate::observation::{Finding, Note, Verdict};
@@ -71,8 +71,8 @@ impl Charge {
     }
 
     /// Adds the first line, account and user agent of the message that triggered the rule.
-    pub(super) fn quoting(mut self, sighting: &Sighting<'_, '_>) -> Self {
-        let message = sighting.message;
+    pub(super) fn quoting(mut self, captured: &CapturedMessage<'_, '_>) -> Self {
+        let message = captured.message;
         self.line = line::first_line(message);
         self.account = line::addressee(message);
         // The user agent of a response is the victim's.
@@ -87,39 +87,39 @@ impl Engine {
     /// Charges the source of a message.
     pub(super) fn charge_message(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         charge: Charge,
         findings: &mut Vec<Finding>,
     ) {
-        self.charge_quoting(sighting, (charge, None), findings);
+        self.charge_quoting(captured, (charge, None), findings);
     }
 
     /// Charges the source of a message with `agent`, if the message has several user agents.
     #[cold]
     pub(super) fn charge_quoting(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (mut charge, agent): (Charge, Option<&[u8]>),
         findings: &mut Vec<Finding>,
     ) {
-        self.corroborate(sighting.path.source, &mut charge);
+        self.corroborate(captured.path.source, &mut charge);
         // Repeated packets of a reported attack must not cost a quotation each.
-        let source = sighting.path.source;
-        let is_excused = charge.most == Sanction::Observe || self.is_excused(sighting.path);
+        let source = captured.path.source;
+        let is_excused = charge.most == Sanction::Observe || self.is_excused(captured.path);
         let place = if is_excused { Place::Excused } else { Place::Whole };
         let subject = (Subject::of(source), place);
-        let is_news = || self.reports.is_news(subject, charge.rule, charge.evidence, sighting.seen.now);
-        if self.setting.policy.is_on_for(charge.rule, sighting.path.victim) && is_news() {
-            let mut charge = charge.quoting(sighting);
+        let is_news = || self.reports.is_news(subject, charge.rule, charge.evidence, captured.seen.now);
+        if self.setting.policy.is_on_for(charge.rule, captured.path.victim) && is_news() {
+            let mut charge = charge.quoting(captured);
             if let Some(agent) = agent {
                 charge.agent = Text::new(agent);
             }
             if charge.agent.is_empty()
-                && let Some(source) = self.sources.get(sighting.path.source)
+                && let Some(source) = self.sources.get(captured.path.source)
             {
                 charge.agent = self.agents.name(source.agent);
             }
-            self.charge((sighting.path, sighting.source_port), charge, sighting.seen, findings);
+            self.charge((captured.path, captured.source_port), charge, captured.seen, findings);
         }
     }
 
@@ -129,7 +129,7 @@ impl Engine {
         &mut self,
         place: (Path, u16),
         charge: Charge,
-        mut seen: Seen,
+        mut seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         if charge.rule == Rule::Enumeration {
@@ -146,7 +146,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         charge: Charge,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         match self.setting.policy.mode_for(charge.rule, path.victim) {
@@ -171,7 +171,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         mut charge: Charge,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         match self.consequence((path, source_port), &charge, seen) {
@@ -209,7 +209,7 @@ impl Engine {
     }
 
     /// The scope that a drop may have. One at an address with phones holds at the victim only.
-    pub(super) fn scope_for(&self, path: Path, (scope, most): (Scope, Sanction), seen: Seen) -> Scope {
+    pub(super) fn scope_for(&self, path: Path, (scope, most): (Scope, Sanction), seen: PacketContext) -> Scope {
         let drops = Sanction::SoftBlock <= most && !self.is_excused(path) && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
@@ -221,7 +221,7 @@ impl Engine {
     }
 
     /// Gives a charge that scope. Returns the phones that its drop goes around.
-    fn narrow(&self, path: Path, charge: &mut Charge, seen: Seen) -> Vec<SocketAddr> {
+    fn narrow(&self, path: Path, charge: &mut Charge, seen: PacketContext) -> Vec<SocketAddr> {
         charge.scope = self.scope_for(path, (charge.scope, charge.most), seen);
         if charge.scope != Scope::AroundPhones {
             return Vec::new();
@@ -239,7 +239,7 @@ impl Engine {
 
     /// Notes a verdict. If it closes one port too many, returns the charge against all ports at
     /// which nothing works.
-    fn port_closed(&mut self, path: Path, charge: &Charge, seen: Seen) -> Option<Charge> {
+    fn port_closed(&mut self, path: Path, charge: &Charge, seen: PacketContext) -> Option<Charge> {
         let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = charge.scope else { return None };
         if charge.evidence == Evidence::Unproven || !self.has_business(path, seen) {
             return None;
@@ -256,7 +256,7 @@ impl Engine {
         (path, source_port): (Path, u16),
         charge: Charge,
         (sanction, seconds): (Sanction, u64),
-        seen: Seen,
+        seen: PacketContext,
     ) -> Verdict {
         let Charge { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
             charge;
@@ -292,7 +292,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         (kind, about): (NoteKind, u64),
-        (charge, seen): (&Charge, Seen),
+        (charge, seen): (&Charge, PacketContext),
         findings: &mut Vec<Finding>,
     ) {
         let is_of_victim = matches!(
@@ -327,7 +327,7 @@ impl Engine {
 
     /// Whether source and victim have business with each other. Unproven evidence against such a
     /// source may be forged.
-    pub(super) fn has_business(&self, path: Path, seen: Seen) -> bool {
+    pub(super) fn has_business(&self, path: Path, seen: PacketContext) -> bool {
         self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
     }
 

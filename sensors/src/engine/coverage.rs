@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Engine, Seen};
+use super::{Engine, PacketContext};
 use crate::hep::Report;
 use crate::packet::Datagram;
 use crate::streams::Segment;
@@ -72,7 +72,7 @@ impl Engine {
 
     /// Examines a datagram that does not come from a SIP port.
     #[inline(never)]
-    pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: Seen) {
+    pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let Datagram { source, source_port, destination, payload, .. } = *datagram;
         if is_response(payload) && self.is_exposed(source, destination, seen) {
             self.clues.note(Coverage::UnwatchedUdp((source, source_port).into()));
@@ -80,7 +80,7 @@ impl Engine {
     }
 
     /// Examines a segment on any port. For TLS, the stream reader must have read it.
-    pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: Seen) {
+    pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment { source, source_port, destination, destination_port, payload, .. } = *segment;
         if is_response(payload) {
             let is_unwatched = source_port < EPHEMERAL && !self.setting.watched_tcp.has(source_port);
@@ -111,7 +111,7 @@ impl Engine {
 
     /// Whether one of our systems talks to an outside address. A port that only our own proxy uses
     /// needs no watching.
-    fn is_exposed(&self, system: IpAddr, peer: IpAddr, seen: Seen) -> bool {
+    fn is_exposed(&self, system: IpAddr, peer: IpAddr, seen: PacketContext) -> bool {
         !seen.is_tunnelled && !system.is_loopback() && self.is_our_system(system) && !self.is_our_system(peer)
     }
 

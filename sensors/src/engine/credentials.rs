@@ -8,7 +8,7 @@ use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
 use super::request::Parties;
 use super::strike::Rejected;
-use super::{Engine, Sighting};
+use super::{Engine, CapturedMessage};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::{Callee, Count};
@@ -22,14 +22,14 @@ impl Engine {
     /// A request with credentials, to be judged by its response.
     pub(super) fn credentials(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
         attempt: Attempt,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         self.protected.prefetch(path.source, path.victim);
-        let Callee { user, victim, port: _ } = self.callee(sighting, parties.asked);
+        let Callee { user, victim, port: _ } = self.callee(captured, parties.asked);
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let mut previous = 0;
         if let Some(source) = self.sources.get(path.source) {
@@ -55,18 +55,18 @@ impl Engine {
                 source.needs_check(limits)
             });
             if needs_check {
-                self.schedule_check(sighting, attempt.kind);
+                self.schedule_check(captured, attempt.kind);
             }
         }
-        let attempt = Attempt { is_watched: is_heard && self.watches(sighting, &attempt), ..attempt };
+        let attempt = Attempt { is_watched: is_heard && self.watches(captured, &attempt), ..attempt };
         let unanswered = (previous != 0).then(|| self.transactions.unanswered_attempt(previous)).flatten();
-        let Some(key) = self.await_response(sighting, &attempt, findings) else { return };
+        let Some(key) = self.await_response(captured, &attempt, findings) else { return };
         self.sources.get(path.source).into_iter().for_each(|source| source.attempt = key);
         if let Some(unanswered) = unanswered {
-            self.goes_on((sighting, &attempt), (unanswered, previous, previous == key), findings);
+            self.goes_on((captured, &attempt), (unanswered, previous, previous == key), findings);
         }
         if attempt.kind == AttackKind::Register && !is_heard {
-            self.request_only(sighting, &attempt, findings);
+            self.request_only(captured, &attempt, findings);
         }
     }
 
@@ -74,11 +74,11 @@ impl Engine {
     #[inline]
     pub(super) fn await_response(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
         findings: &mut Vec<Finding>,
     ) -> Option<u64> {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let branch = message.checked_branch();
         let attempt =
             &Attempt { cover: if branch.is_odd { Cover::Counted } else { Cover::None }, ..*attempt };
@@ -88,38 +88,38 @@ impl Engine {
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.strike(&Rejected::of(sighting, attempt), (attempt.strength(), Doubt::None), findings);
+            self.strike(&Rejected::of(captured, attempt), (attempt.strength(), Doubt::None), findings);
         }
         Some(key)
     }
 
     /// Credentials for a victim whose responses are not seen.
     #[cold]
-    fn request_only(&mut self, sighting: &Sighting<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
-        let Sighting { path, seen, .. } = *sighting;
+    fn request_only(&mut self, captured: &CapturedMessage<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
+        let CapturedMessage { path, seen, .. } = *captured;
         match self.one_way.sent(path.source, attempt.account, attempt.nonce.into(), seen.now) {
             Sent::Once => return,
             Sent::Again => {}
             Sent::Rejected => {
-                self.strike(&Rejected::of(sighting, attempt), (Strength::Weak, Doubt::None), findings)
+                self.strike(&Rejected::of(captured, attempt), (Strength::Weak, Doubt::None), findings)
             }
         }
         let limit = self.setting.policy.limits.volume;
         let source = self.sources.enter(path.source, seen.now);
         let count = source.and_then(|source| source.offend(Count::Unanswered, 1, limit, seen.now));
         if let Some(count) = count {
-            let charge = Charge::new(Rule::Volume, attempt.kind, sighting.is_proven, count);
-            self.charge_message(sighting, charge, findings);
+            let charge = Charge::new(Rule::Volume, attempt.kind, captured.is_proven, count);
+            self.charge_message(captured, charge, findings);
         }
     }
 
     /// The nonce of credentials, if it can prove anything.
     pub(super) fn repeated_nonce(
         &self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         credentials: &Credentials<'_>,
     ) -> Option<Repeated> {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         let nonce = credentials.nonce.filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
         Some(self.proofs.repeated(path.source, path.victim, nonce))
     }
@@ -131,12 +131,12 @@ impl Engine {
 
     pub(super) fn attempt<'a>(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (parties, kind): (&Parties<'_>, AttackKind),
         first: Option<(&Credentials<'a>, Option<Repeated>)>,
         others: impl Iterator<Item = Credentials<'a>>,
     ) -> Attempt {
-        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
+        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
         let first_nonce = first.and_then(|(_, nonce)| nonce);
@@ -154,7 +154,7 @@ impl Engine {
         let (mut realms, mut is_reused) =
             (Realms::of(first_realm), credentials.nc.is_some_and(|count| 1 < count));
         for other in others {
-            let shown = self.state_of(self.repeated_nonce(sighting, &other), seen.now);
+            let shown = self.state_of(self.repeated_nonce(captured, &other), seen.now);
             let realm = self.realm(other.realm.unwrap_or_default());
             // It is unknown which of several names the victim checks, so together they are another
             // account: the success of one must not clear the guesses at the other.

@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use super::answer::registration_of;
 use super::charge::Charge;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::line;
 use crate::detect::sources::GRACE;
 use crate::observation::Finding;
@@ -46,8 +46,8 @@ impl DelayedCheck {
 type RuleCount = (Rule, u32, bool);
 
 impl Engine {
-    pub(super) fn schedule_check(&mut self, sighting: &Sighting<'_, '_>, attack: AttackKind) {
-        let Sighting { message, path, source_port, is_proven, seen } = *sighting;
+    pub(super) fn schedule_check(&mut self, captured: &CapturedMessage<'_, '_>, attack: AttackKind) {
+        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         if MAX_CHECKS <= self.checks.len() {
             // Its next request may schedule a check again.
             if let Some(source) = self.sources.get(path.source) {
@@ -111,7 +111,7 @@ impl Engine {
     ) {
         let DelayedCheck { due: _, path, source_port, attack, is_proven, agent, account, line, at, packet } =
             check;
-        let seen = Seen::later(now, at, packet);
+        let seen = PacketContext::later(now, at, packet);
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
         }

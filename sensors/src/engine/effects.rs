@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
 use super::setting::Origin;
-use super::{Engine, Sighting};
+use super::{Engine, CapturedMessage};
 use crate::detect::Subject;
 use crate::keyed::{Key, Purpose};
 use crate::table::Table;
@@ -307,8 +307,8 @@ impl Engine {
 
     /// Examines a final response to a source that may be blocked.
     #[inline(never)]
-    pub(super) fn check_effect(&mut self, sighting: &Sighting<'_, '_>, status: u16, origin: Origin) {
-        let Sighting { message, path, source_port, seen, .. } = *sighting;
+    pub(super) fn check_effect(&mut self, captured: &CapturedMessage<'_, '_>, status: u16, origin: Origin) {
+        let CapturedMessage { message, path, source_port, seen, .. } = *captured;
         let Some(cseq) = message.cseq() else { return };
         // A call from before the block may ring for minutes. These responses come at once.
         let is_prompt = cseq.method != b"INVITE" || matches!(status, 401 | 403 | 404 | 407 | 484);

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 
 use super::coverage::EPHEMERAL;
 use super::setting::Origin;
-use super::{Engine, Seen};
+use super::{Engine, PacketContext};
 use crate::hep::Report;
 use crate::keyed::Key;
 use crate::observation::Finding;
@@ -86,7 +86,7 @@ impl Engine {
         let packet = self.statistics.packets;
         // Reporters split long messages and drop what does not fit.
         let seen =
-            Seen { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
+            PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, card: None };
         let server_of = |client, reported| self.tls_clients.server_of(client, (reported, addresses), now);
         if let Some(server) = server_of((source, source_port), destination) {
             (datagram.destination, datagram.destination_port) = (server.ip(), server.port());
@@ -99,7 +99,7 @@ impl Engine {
     }
 
     /// Records a message on a TLS connection that the server has opened. It accuses no source.
-    fn record_trunk(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: Seen) {
+    fn record_trunk(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: PacketContext) {
         let from = SocketAddr::new(datagram.source, datagram.source_port);
         let to = SocketAddr::new(datagram.destination, datagram.destination_port);
         let is_sent = from.ip().is_unspecified() || addresses.contains(&from.ip());
@@ -130,7 +130,7 @@ impl Engine {
 
     /// Remembers the sender of a segment to a TLS port, which the stream reader has read.
     /// `has_hello`: the segment has completed the beginning of a ClientHello.
-    pub(super) fn note_tls_client(&mut self, segment: &Segment<'_>, has_hello: bool, seen: Seen) {
+    pub(super) fn note_tls_client(&mut self, segment: &Segment<'_>, has_hello: bool, seen: PacketContext) {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
         let key = (destination, source, source_port);
         // A server can make a connection that it opened to a stranger's service look like one that

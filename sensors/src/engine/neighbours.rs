@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use log_format::event::{AttackObserved, Evidence, NoteObserved, Rule, Sanction, Scope, Standing};
 use log_format::time::Timestamp;
 
-use super::{Engine, Sighting};
+use super::{Engine, CapturedMessage};
 use crate::detect::Subject;
 use crate::detect::meter::{Meter, Rate};
 use crate::keyed::{Key, Purpose};
@@ -101,11 +101,11 @@ impl Engine {
     /// Has the engine for servers read a message, if it goes from one server to another.
     pub(super) fn between_servers(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         findings: &mut Vec<Finding>,
-        read: impl FnOnce(&mut Self, &Sighting<'_, '_>, &mut Vec<Finding>),
+        read: impl FnOnce(&mut Self, &CapturedMessage<'_, '_>, &mut Vec<Finding>),
     ) {
-        let Sighting { path, mut seen, .. } = *sighting;
+        let CapturedMessage { path, mut seen, .. } = *captured;
         if !self.servers.are_neighbours(path.source, path.victim) {
             return;
         }
@@ -114,7 +114,7 @@ impl Engine {
         seen.leaves_guest = false;
         self.run_neighbours(seen.now, findings, |engine, findings| {
             engine.run_due_checks(seen.now, findings);
-            read(engine, &Sighting { path, seen, ..*sighting }, findings);
+            read(engine, &CapturedMessage { path, seen, ..*captured }, findings);
         });
     }
 

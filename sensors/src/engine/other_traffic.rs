@@ -4,7 +4,7 @@ use log_format::event::{AttackKind, NoteKind, Rule, Text};
 
 use super::charge::Charge;
 use super::setting::Origin;
-use super::{Engine, Seen};
+use super::{Engine, PacketContext};
 use crate::detect::dns_flood::Flow;
 use crate::detect::sources::Count;
 use crate::observation::Finding;
@@ -25,7 +25,7 @@ impl Engine {
         &mut self,
         datagram: &Datagram<'_>,
         origin: Origin,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         let path = datagram.path();
@@ -48,7 +48,7 @@ impl Engine {
         &mut self,
         (path, port): (Path, u16),
         (line, is_proven): (&[u8], bool),
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         self.statistics.not_sip += 1;
@@ -68,7 +68,7 @@ impl Engine {
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
     #[cold]
-    pub(super) fn unreachable(&mut self, path: Path, seen: Seen) {
+    pub(super) fn unreachable(&mut self, path: Path, seen: PacketContext) {
         if !seen.is_tunnelled && !self.visibility.seen(path.victim, seen.now).answers {
             self.visibility.refused(path.victim, seen.now);
             let victim = self.sources.victim_hash(path.victim);
@@ -79,7 +79,7 @@ impl Engine {
     }
 
     /// A TLS session ended. A session without data is a probe.
-    pub(super) fn tls_ended(&mut self, ended: &TlsEnded, seen: Seen, findings: &mut Vec<Finding>) {
+    pub(super) fn tls_ended(&mut self, ended: &TlsEnded, seen: PacketContext, findings: &mut Vec<Finding>) {
         let TlsEnded { client: (source, port), server: (victim, victim_port), is_proven, .. } = *ended;
         let path = Path { source, victim, victim_port };
         if ended.is_refused_by_client {
@@ -108,7 +108,7 @@ impl Engine {
     pub(super) fn offend(
         &mut self,
         (path, port): (Path, u16),
-        (count, limit, seen): (Count, Limit, Seen),
+        (count, limit, seen): (Count, Limit, PacketContext),
         charge: impl FnOnce(u32) -> Charge,
         findings: &mut Vec<Finding>,
     ) {
@@ -118,7 +118,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn dns(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+    pub(super) fn dns(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let is_answer = datagram.source_port == DNS;
         let (path, port) = if is_answer {
             (datagram.path_back(), datagram.destination_port)

@@ -6,7 +6,7 @@ use sip::{Message, NameAddr, StartLine, Uri};
 
 use super::answer::FOREIGN_CALL;
 use super::charge::Charge;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
 use crate::detect::sources::{Callee, Count, PlainRequest, Source};
@@ -32,45 +32,45 @@ impl Engine {
     #[inline]
     pub(super) fn request(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if seen.leaves_guest && !self.is_own_system(path.victim) {
             self.outbound.note(path.source, path.victim, seen.now);
         }
         if self.is_exempt(path) {
             self.statistics.exempt += 1;
             if seen.card.is_none() {
-                self.note_forged(sighting, kind, findings);
+                self.note_forged(captured, kind, findings);
             }
-            self.server_request(sighting, kind, findings);
+            self.server_request(captured, kind, findings);
             if opens(message) && !self.visibility.has_clients(path.victim) {
-                self.note_partner(sighting, kind, true);
+                self.note_partner(captured, kind, true);
             }
             return;
         }
         // The first nonce is hashed early, so that its bucket is loaded when the proof is checked.
         let mut others = message.all_credentials();
         let first = others.next();
-        let first = first.as_ref().map(|first| (first, self.repeated_nonce(sighting, first)));
+        let first = first.as_ref().map(|first| (first, self.repeated_nonce(captured, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
-        self.note_receiver(sighting, (kind, parties.tag.is_none(), is_new), findings);
+        self.note_receiver(captured, (kind, parties.tag.is_none(), is_new), findings);
         let attempt =
-            message.has_credentials().then(|| self.attempt(sighting, (&parties, kind), first, others));
+            message.has_credentials().then(|| self.attempt(captured, (&parties, kind), first, others));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
-        let is_proven = sighting.is_proven || is_echo;
-        self.check_marks(&Sighting { is_proven, ..*sighting }, &parties, kind, findings);
-        if attempt.is_none() && sighting.is_in_part() {
+        let is_proven = captured.is_proven || is_echo;
+        self.check_marks(&CapturedMessage { is_proven, ..*captured }, &parties, kind, findings);
+        if attempt.is_none() && captured.is_in_part() {
             return self.truncated_request(path, seen);
         }
         // Invented credentials may be a guess, and do not make the request any better.
         let attempt = attempt.filter(|attempt| {
             let is_plain = attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
             if is_plain {
-                self.await_response(sighting, attempt, findings);
+                self.await_response(captured, attempt, findings);
                 self.sources.enter(path.source, seen.now).into_iter().for_each(Source::sign);
             }
             !is_plain
@@ -80,14 +80,14 @@ impl Engine {
             self.proofs.sent_tag(path.source, path.victim, (tag, TagOrigin::Predictable), seen.now);
         }
         match (attempt, parties.tag) {
-            (Some(attempt), _) => self.credentials(sighting, &parties, attempt, findings),
+            (Some(attempt), _) => self.credentials(captured, &parties, attempt, findings),
             (None, None) => {
                 if is_new {
-                    self.new_source(sighting, kind, findings);
+                    self.new_source(captured, kind, findings);
                 }
-                self.plain_request(sighting, &parties, kind, findings);
+                self.plain_request(captured, &parties, kind, findings);
             }
-            (None, Some(tag)) => self.within_call(sighting, &parties, tag, findings),
+            (None, Some(tag)) => self.within_call(captured, &parties, tag, findings),
         }
     }
 
@@ -96,15 +96,15 @@ impl Engine {
     #[inline]
     fn note_receiver(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (kind, is_outside_dialog, is_new): (AttackKind, bool, bool),
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         let has_clients = self.visibility.has_clients(path.victim);
         let is_opening = is_outside_dialog && !seen.is_tunnelled;
         if is_opening && !has_clients {
-            self.note_partner(sighting, kind, is_new);
+            self.note_partner(captured, kind, is_new);
         }
         // Systems that ask the same carrier or office are not its clients.
         let is_client = is_opening
@@ -114,14 +114,14 @@ impl Engine {
         if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
             let charge = Charge::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
-            self.note((path, sighting.source_port), about, (&charge, seen), findings);
+            self.note((path, captured.source_port), about, (&charge, seen), findings);
         }
     }
 
     /// A request whose credentials may have been cut off, so that its response does not count
     /// either.
     #[cold]
-    fn truncated_request(&mut self, path: Path, seen: Seen) {
+    fn truncated_request(&mut self, path: Path, seen: PacketContext) {
         if let Some(source) = self.sources.enter(path.source, seen.now) {
             source.is_truncated = true;
         }
@@ -150,26 +150,26 @@ impl Engine {
     /// Checks what a single message shows: user agent, format, decoys and injections.
     fn check_marks(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, is_proven, seen, .. } = *sighting;
+        let CapturedMessage { message, path, is_proven, seen, .. } = *captured;
         match self.user_agents.find(message.user_agents.iter()) {
             Some(Claim::Blocked(agent)) => {
                 let mut charge = Charge::new(Rule::BlockedUserAgent, kind, is_proven, 1);
                 let may_be_monitoring =
                     self.setting.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC);
-                if may_be_monitoring && self.is_only_probing(sighting, kind) {
+                if may_be_monitoring && self.is_only_probing(captured, kind) {
                     charge.most = Sanction::Observe;
                 }
-                self.charge_quoting(sighting, (charge, Some(agent)), findings);
+                self.charge_quoting(captured, (charge, Some(agent)), findings);
             }
             None if !fingerprints::is_tool(parties.sender_tag, message) => {}
             Some(Claim::Known(_)) | None => {
                 let charge = Charge::new(Rule::ToolFingerprint, kind, is_proven, 1);
-                self.charge_message(sighting, charge, findings);
+                self.charge_message(captured, charge, findings);
             }
         }
         let Parties { called, asked, sender, .. } = *parties;
@@ -177,7 +177,7 @@ impl Engine {
             if let Some(source) = self.sources.enter(path.source, seen.now) {
                 source.is_decoyed = true;
             }
-            self.charge_message(sighting, Charge::new(Rule::Decoy, kind, is_proven, 1), findings);
+            self.charge_message(captured, Charge::new(Rule::Decoy, kind, is_proven, 1), findings);
         }
         if [called, asked, sender].into_iter().any(injection::is_injection) {
             let limit = self.setting.policy.limits.points;
@@ -185,7 +185,7 @@ impl Engine {
             let is_proven = source.note_proof(is_proven, seen.now);
             if let Some(count) = source.offend(Count::Points, INJECTION, limit, seen.now) {
                 self.charge_message(
-                    sighting,
+                    captured,
                     Charge::new(Rule::UriInjection, kind, is_proven, count),
                     findings,
                 );
@@ -194,8 +194,8 @@ impl Engine {
     }
 
     /// Whether the source sends only OPTIONS at the pace of monitoring.
-    fn is_only_probing(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind) -> bool {
-        let Sighting { path, seen, .. } = *sighting;
+    fn is_only_probing(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind) -> bool {
+        let CapturedMessage { path, seen, .. } = *captured;
         let victim = self.sources.victim_hash(path.victim);
         self.sources.enter(path.source, seen.now).is_some_and(|source| {
             // The request itself is noted later.
@@ -208,26 +208,26 @@ impl Engine {
     /// A request outside a dialog without credentials.
     fn plain_request(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         match message.method() {
-            Some(b"ACK") => return self.unknown_dialog(sighting, AttackKind::Invite, findings),
+            Some(b"ACK") => return self.unknown_dialog(captured, AttackKind::Invite, findings),
             Some(b"CANCEL" | b"BYE" | b"PRACK" | b"UPDATE" | b"INFO") => return,
             Some(_) | None => {}
         }
         let asked = parties.asked;
-        let callee = self.callee(sighting, asked);
+        let callee = self.callee(captured, asked);
         let victim = self.visibility.standing(path.victim, seen.now);
         let limits = &self.setting.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         if source.agent.is_none() {
             source.agent = self.agents.id(message.user_agents.first());
         }
-        let sighting = &Sighting { is_proven: source.note_proof(sighting.is_proven, seen.now), ..*sighting };
+        let captured = &CapturedMessage { is_proven: source.note_proof(captured.is_proven, seen.now), ..*captured };
         source.probe(kind, callee.victim, seen.now);
         let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
         source.has_called &= !is_steady;
@@ -244,24 +244,24 @@ impl Engine {
         }
         if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
             self.protected.report_trunk(path.source, path.victim);
-            self.protected.trunk_works((path.source, sighting.source_port), path.victim, seen.now);
+            self.protected.trunk_works((path.source, captured.source_port), path.victim, seen.now);
         }
         if !is_within {
-            let charge = Charge::new(Rule::RequestRate, kind, sighting.is_proven, limits.requests.burst);
-            self.charge_message(sighting, charge, findings);
+            let charge = Charge::new(Rule::RequestRate, kind, captured.is_proven, limits.requests.burst);
+            self.charge_message(captured, charge, findings);
         }
         if needs_check {
-            self.schedule_check(sighting, kind);
+            self.schedule_check(captured, kind);
         }
         if has_enough_to_judge {
-            self.judge_requests(sighting, kind, findings);
+            self.judge_requests(captured, kind, findings);
         }
     }
 
     /// The user and address that a request is for.
     #[inline]
-    pub(super) fn callee(&mut self, sighting: &Sighting<'_, '_>, user: &[u8]) -> Callee {
-        let Sighting { path, source_port: port, .. } = *sighting;
+    pub(super) fn callee(&mut self, captured: &CapturedMessage<'_, '_>, user: &[u8]) -> Callee {
+        let CapturedMessage { path, source_port: port, .. } = *captured;
         Callee { user: self.sources.user_hash(user), victim: self.sources.victim_hash(path.victim), port }
     }
 
@@ -269,14 +269,14 @@ impl Engine {
     #[cold]
     pub(super) fn judge_requests(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let triggered = self.unsuccessful_requests(sighting.path, sighting.seen.now);
+        let triggered = self.unsuccessful_requests(captured.path, captured.seen.now);
         for (rule, count, has_responded) in triggered.into_iter().flatten() {
-            let is_proven = has_responded || (sighting.is_proven && self.is_answered(rule, sighting.path));
-            self.charge_message(sighting, Charge::new(rule, kind, is_proven, count), findings);
+            let is_proven = has_responded || (captured.is_proven && self.is_answered(rule, captured.path));
+            self.charge_message(captured, Charge::new(rule, kind, is_proven, count), findings);
         }
     }
 
@@ -290,17 +290,17 @@ impl Engine {
     /// proves that the source received the response.
     fn within_call(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
         tag: &[u8],
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if message.method() != Some(b"ACK") || seen.is_tunnelled {
             return;
         }
         let Some(origin) = self.proofs.tag_echo(path.source, path.victim, tag, seen.now) else {
-            return self.unknown_dialog(sighting, AttackKind::Invite, findings);
+            return self.unknown_dialog(captured, AttackKind::Invite, findings);
         };
         if origin == TagOrigin::Predictable {
             return;
@@ -322,26 +322,26 @@ impl Engine {
             self.protected.report_trunk(path.source, path.victim);
         }
         if origin == TagOrigin::Answered && self.protected.callers.has(path.source, path.victim, seen.now) {
-            self.protected.trunk_works((path.source, sighting.source_port), path.victim, seen.now);
+            self.protected.trunk_works((path.source, captured.source_port), path.victim, seen.now);
         }
-        self.judge_requests(sighting, AttackKind::Invite, findings);
-        let sighting = &Sighting { is_proven: true, ..*sighting };
-        self.check_prefix_walk(sighting, (asked, false), findings);
+        self.judge_requests(captured, AttackKind::Invite, findings);
+        let captured = &CapturedMessage { is_proven: true, ..*captured };
+        self.check_prefix_walk(captured, (asked, false), findings);
         // A call to a busy user, or one with credentials, does not count.
         if origin == TagOrigin::Refused && was_in_vain && is_foreign(asked) && !self.has_business(path, seen)
         {
-            self.foreign_call_refused(sighting, Count::PointsProven, findings);
+            self.foreign_call_refused(captured, Count::PointsProven, findings);
         }
     }
 
     /// Checks a refused call, or the ACK of a refusal, for a prefix walk.
     pub(super) fn check_prefix_walk(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (user, is_forbidden): (&[u8], bool),
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, is_proven, .. } = *sighting;
+        let CapturedMessage { path, seen, is_proven, .. } = *captured;
         let Limit { count, within } = self.setting.policy.limits.prefixes;
         // Registered users who may call abroad try a prefix or two.
         let is_known = self.protected.has(path.source, path.victim, seen.now);
@@ -350,26 +350,26 @@ impl Engine {
             self.prefix_walk.called(path.source, (user, is_proven, is_forbidden), limit, seen.now)
         {
             let charge = Charge::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
-            self.charge_message(sighting, charge, findings);
+            self.charge_message(captured, charge, findings);
         }
     }
 
     /// A scanner's packet with the address of an exempt source: an attempt to get that address
     /// blocked.
     #[cold]
-    fn note_forged(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn note_forged(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, findings: &mut Vec<Finding>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if !self.setting.is_never(path.source) || self.user_agents.find(message.user_agents.iter()).is_none()
         {
             return;
         }
-        let charge = Charge::new(Rule::BlockedUserAgent, kind, sighting.is_proven, 1).quoting(sighting);
+        let charge = Charge::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
         let about = (NoteKind::SpoofSuspected, charge.rule as u64);
-        self.note((path, sighting.source_port), about, (&charge, seen), findings);
+        self.note((path, captured.source_port), about, (&charge, seen), findings);
     }
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
-    pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: Seen, findings: &mut Vec<Finding>) {
+    pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         if !self.setting.watches_tftp {
             return;
         }

@@ -12,7 +12,7 @@ use sip::StartLine;
 
 use super::charge::Charge;
 use super::request::opens;
-use super::{Engine, Seen, Sighting, kind_of};
+use super::{Engine, PacketContext, CapturedMessage, kind_of};
 use crate::detect::Answer;
 use crate::detect::outgoing::{Offence, Origin, Request, Sender};
 use crate::detect::sources::GRACE;
@@ -31,7 +31,7 @@ pub(super) struct Suspicion {
     offence: Offence,
     place: (Path, u16),
     charge: Charge,
-    seen: Seen,
+    seen: PacketContext,
 }
 
 impl Engine {
@@ -44,7 +44,7 @@ impl Engine {
     /// Handles a packet that a server has sent with a foreign address. Neither the packet nor the
     /// responses to it count for or against that address.
     #[cold]
-    pub(super) fn forged_packet(&mut self, packet: &Packet<'_>, seen: Seen) {
+    pub(super) fn forged_packet(&mut self, packet: &Packet<'_>, seen: PacketContext) {
         let Some(ends @ (source, destination)) = packet.ends() else { return };
         self.forged.note(source, destination, seen.now);
         self.note_forged_neighbour(ends, seen.now);
@@ -61,25 +61,25 @@ impl Engine {
             && let Ok(message) = &sip::parse(payload)
             && let StartLine::Request { method, .. } = message.start
         {
-            let sighting = Sighting { message, path, source_port, is_proven: false, seen };
-            self.outgoing_request(&sighting, kind_of(method), Sender { address, origin: Origin::CardOnly });
+            let captured = CapturedMessage { message, path, source_port, is_proven: false, seen };
+            self.outgoing_request(&captured, kind_of(method), Sender { address, origin: Origin::CardOnly });
         }
     }
 
     /// Handles a request of an exempt source, which may be a server.
     pub(super) fn server_request(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if !self.servers.has(path.source) {
             return;
         }
         if self.servers.has(path.victim) {
-            return self.between_servers(sighting, findings, |engine, sighting, findings| {
-                engine.request(sighting, kind, findings);
+            return self.between_servers(captured, findings, |engine, captured, findings| {
+                engine.request(captured, kind, findings);
             });
         }
         // A server checks and calls its phones, and a proxy passes on what others send.
@@ -89,31 +89,31 @@ impl Engine {
         }
         let is_own = seen.card.is_some_and(|card| self.servers.addresses_of(card).contains(&path.source));
         let origin = if is_own { Origin::Own } else { Origin::AddressOnly };
-        self.outgoing_request(sighting, kind, Sender { address: path.source, origin });
+        self.outgoing_request(captured, kind, Sender { address: path.source, origin });
     }
 
     /// Handles a final response to an exempt source, or to one whose address a server has forged.
     pub(super) fn answer_to_server(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         answer: Answer,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if self.neighbours.is_none() {
             return;
         }
-        self.between_servers(sighting, findings, |engine, sighting, findings| {
-            engine.answer(sighting, answer.status, findings);
+        self.between_servers(captured, findings, |engine, captured, findings| {
+            engine.answer(captured, answer.status, findings);
         });
         let branch = message.branch().unwrap_or_default();
         if let Some((request, offence)) = self.outgoing.answered((path, branch), answer, seen.now) {
-            self.suspect(sighting, request, offence);
+            self.suspect(captured, request, offence);
         }
     }
 
-    fn outgoing_request(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, sender: Sender) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn outgoing_request(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, sender: Sender) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         if !opens(message) {
             return;
         }
@@ -123,18 +123,18 @@ impl Engine {
         let agent = self.agents.id(message.user_agents.first());
         let request = Request { sender, kind, user, has_credentials: credentials.is_some(), agent };
         if self.outgoing.asked((path, message.branch().unwrap_or_default()), request, seen.now) {
-            self.suspect(sighting, request, Offence::Scan);
+            self.suspect(captured, request, Offence::Scan);
         }
     }
 
     #[cold]
-    fn suspect(&mut self, sighting: &Sighting<'_, '_>, request: Request, offence: Offence) {
-        let (Request { sender, kind, agent, .. }, Sighting { path, source_port, seen, .. }) =
-            (request, *sighting);
+    fn suspect(&mut self, captured: &CapturedMessage<'_, '_>, request: Request, offence: Offence) {
+        let (Request { sender, kind, agent, .. }, CapturedMessage { path, source_port, seen, .. }) =
+            (request, *captured);
         if self.suspicions.len() < MAX_SUSPICIONS
             && self.setting.policy.is_on_for(offence.rule(), path.victim)
         {
-            let charge = Charge::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(sighting);
+            let charge = Charge::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(captured);
             let charge = Charge { agent: self.agents.name(agent), ..charge };
             self.suspicions.push_back(Suspicion {
                 sender,

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use sip::Message;
 
 use super::setting::Origin;
-use super::{Engine, Seen};
+use super::{Engine, PacketContext};
 use crate::packet::Datagram;
 use crate::service::Activity;
 use crate::service::reader::{Passage, Sent, Source};
@@ -25,7 +25,7 @@ impl Engine {
         self.recorder.drain(at_least)
     }
 
-    fn record(&mut self, passage: &Passage<'_, '_>, bytes: &[u8], is_sent: bool, seen: Seen) {
+    fn record(&mut self, passage: &Passage<'_, '_>, bytes: &[u8], is_sent: bool, seen: PacketContext) {
         let (system, peer) = if is_sent { (passage.from, passage.to) } else { (passage.to, passage.from) };
         let transport = match passage.origin {
             Source::Datagram => Transport::Udp,
@@ -42,7 +42,7 @@ impl Engine {
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.
     #[inline(never)]
-    pub(super) fn follow_provisional(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: Seen) {
+    pub(super) fn follow_provisional(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: PacketContext) {
         if (self.service.follows(datagram.source) || self.service.follows(datagram.destination))
             && let Ok(message) = &sip::parse(datagram.payload)
         {
@@ -56,7 +56,7 @@ impl Engine {
         message: &Message<'_>,
         datagram: &Datagram<'_>,
         origin: Origin,
-        seen: Seen,
+        seen: PacketContext,
     ) {
         if seen.is_tunnelled {
             return;
@@ -94,7 +94,7 @@ impl Engine {
 
     /// Notes a TCP segment of a followed system. That of a phone could be forged.
     #[inline(never)]
-    pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: Seen) {
+    pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment { source, destination, sequence, acknowledged, payload, .. } = *segment;
         if seen.is_tunnelled || segment.is_opening() || !self.service.follows(source) {
             return;
@@ -121,7 +121,7 @@ impl Engine {
 
     /// Whether the system whose address a message has as its source has sent it. A packet that is
     /// forged outside is addressed to us and has the router's MAC address.
-    fn is_genuine(&mut self, passage: &Passage<'_, '_>, origin: Origin, seen: Seen) -> bool {
+    fn is_genuine(&mut self, passage: &Passage<'_, '_>, origin: Origin, seen: PacketContext) -> bool {
         if origin.is_proven() || passage.sender == 0 {
             return true;
         }

@@ -10,7 +10,7 @@ use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 
 use super::strike::Rejected;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::{Attempt, Cover, CredentialState, Doubt};
 use crate::observation::Finding;
 use crate::packet::Datagram;
@@ -49,8 +49,8 @@ impl Silence {
 impl Engine {
     /// Whether the victim would check this attempt and answer a right password.
     #[inline]
-    pub(super) fn watches(&mut self, sighting: &Sighting<'_, '_>, attempt: &Attempt) -> bool {
-        let Sighting { message, path, seen, .. } = *sighting;
+    pub(super) fn watches(&mut self, captured: &CapturedMessage<'_, '_>, attempt: &Attempt) -> bool {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         match attempt.kind {
             _ if attempt.credentials == CredentialState::Unknown => false,
             AttackKind::Invite if self.protected.works(path, attempt, seen.now) => false,
@@ -65,7 +65,7 @@ impl Engine {
 
     /// A server tries a call only after a right password.
     #[inline]
-    pub(super) fn note_provisional(&mut self, datagram: &Datagram<'_>, seen: Seen) {
+    pub(super) fn note_provisional(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let path = datagram.path_back();
         if seen.now < self.silence.reads_until
             && !seen.is_tunnelled
@@ -80,11 +80,11 @@ impl Engine {
     #[inline(never)]
     pub(super) fn goes_on(
         &mut self,
-        (sighting, next): (&Sighting<'_, '_>, &Attempt),
+        (captured, next): (&CapturedMessage<'_, '_>, &Attempt),
         (last, key, is_replaced): (Unanswered, u64, bool),
         findings: &mut Vec<Finding>,
     ) {
-        let (Unanswered { path, attempt, since }, seen) = (last, sighting.seen);
+        let (Unanswered { path, attempt, since }, seen) = (last, captured.seen);
         // No phone asks the same again, with another password, before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
         let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);
@@ -99,7 +99,7 @@ impl Engine {
         let doubt =
             if is_again && attempt.kind == AttackKind::Register { Doubt::None } else { Doubt::Unsaid };
         let rejected =
-            Rejected { path, seen, attempt: &attempt, message: is_again.then_some(sighting.message) };
+            Rejected { path, seen, attempt: &attempt, message: is_again.then_some(captured.message) };
         self.strike(&rejected, (attempt.strength(), doubt), findings);
     }
 
@@ -126,7 +126,7 @@ impl Engine {
                 self.silence.wait(key, now);
             }
         }
-        let seen = Seen::later(now, self.timeline.frame_time(now), self.statistics.packets);
+        let seen = PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected { path, seen, attempt: &attempt, message: None };
             self.strike(&rejected, (attempt.strength(), Doubt::Unsaid), findings);

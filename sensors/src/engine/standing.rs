@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use sip::Message;
 
 use super::charge::Charge;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::office::Port;
 use crate::detect::protected::{Neighbours, TRUNK_PORTS};
 use crate::detect::{Subject, walks};
@@ -33,7 +33,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         charge: &Charge,
-        seen: Seen,
+        seen: PacketContext,
     ) -> Consequence {
         let is_unproven = charge.evidence == Evidence::Unproven;
         if self.setting.is_allowed(path.source) {
@@ -85,7 +85,7 @@ impl Engine {
     }
 
     /// What works at a port of the source, and beside it.
-    pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: Seen) -> Neighbours {
+    pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: PacketContext) -> Neighbours {
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
             && self.setting.sip.has(port)
@@ -94,7 +94,7 @@ impl Engine {
     }
 
     /// The ports from which a trunk may work before it is seen there: the first few for SIP.
-    pub(super) fn trunk_ports(&self, path: Path, seen: Seen) -> impl Iterator<Item = u16> {
+    pub(super) fn trunk_ports(&self, path: Path, seen: PacketContext) -> impl Iterator<Item = u16> {
         let is_trunk =
             self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
         let ports = self.setting.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
@@ -102,13 +102,13 @@ impl Engine {
     }
 
     /// Says so if the list of phones was full.
-    pub(super) fn note_crowded(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
+    pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         if let Some(victim) = self.protected.take_crowded() {
             let (place, charge) = (
-                (Path { victim, ..sighting.path }, 0),
+                (Path { victim, ..captured.path }, 0),
                 Charge::new(Rule::Volume, AttackKind::Register, false, 1),
             );
-            self.note(place, (NoteKind::TooManyPhones, 0), (&charge, sighting.seen), findings);
+            self.note(place, (NoteKind::TooManyPhones, 0), (&charge, captured.seen), findings);
         }
     }
 
@@ -162,8 +162,8 @@ impl Engine {
     /// Notes a request outside a dialog to an address that is not known as one of our systems. If a
     /// telephone system sent it, the receiver may become a partner. A new source may be such a
     /// system.
-    pub(super) fn note_partner(&mut self, sighting: &Sighting<'_, '_>, kind: AttackKind, is_new: bool) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    pub(super) fn note_partner(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, is_new: bool) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         let may_be_system = is_new
             || self.is_between_servers
             || self.visibility.has_responded(path.source)
@@ -180,17 +180,17 @@ impl Engine {
     /// Notes a final response of an address that is not known as one of our systems.
     pub(super) fn partner_answered(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { message, path, seen, .. } = *sighting;
+        let CapturedMessage { message, path, seen, .. } = *captured;
         // A system also checks its phones.
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
         let request = (self.branch(message), kind == AttackKind::Register || is_checked);
         if !seen.is_tunnelled && self.partners.answered((path.source, path.victim), request, seen.now) {
-            self.report_partner(sighting, findings);
+            self.report_partner(captured, findings);
         }
     }
 
@@ -203,11 +203,11 @@ impl Engine {
     #[cold]
     pub(super) fn walk(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         (kind, user, is_own): (AttackKind, u32, bool),
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, source_port, is_proven, seen, .. } = *sighting;
+        let CapturedMessage { path, source_port, is_proven, seen, .. } = *captured;
         // Of a source with standing only registrations count: a forger can have any server refuse
         // other requests. A stranger's are excused only if they are about his own user.
         let has_business = self.has_business(path, seen);
@@ -230,14 +230,14 @@ impl Engine {
         } else if is_shared || (!is_proven && has_business) {
             charge.most = Sanction::Observe;
         }
-        let charge = Charge { is_over_budget: true, ..charge.quoting(sighting) };
+        let charge = Charge { is_over_budget: true, ..charge.quoting(captured) };
         self.charge((path, source_port), charge, seen, findings);
     }
 
     /// Reports a new business partner to the cluster and exempts it from country blocks.
     #[cold]
-    fn report_partner(&mut self, sighting: &Sighting<'_, '_>, findings: &mut Vec<Finding>) {
-        let Sighting { message, path, seen, .. } = *sighting;
+    fn report_partner(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
+        let CapturedMessage { message, path, seen, .. } = *captured;
         // What answers the scan of a server is no carrier.
         if self.is_own_system(path.victim)
             || self.setting.policy.no_partners.contains(&path.victim)
@@ -270,7 +270,7 @@ impl Engine {
                 source: path.victim,
                 source_port: path.victim_port,
                 victim: path.source,
-                victim_port: sighting.source_port,
+                victim_port: captured.source_port,
                 attack: super::kind_of(method),
                 rule: None,
                 account: Text::default(),
@@ -289,7 +289,7 @@ impl Engine {
         &mut self,
         place: (Path, u16),
         charge: &Charge,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         if self.setting.policy.is_on_for(charge.rule, place.0.victim) {
@@ -302,18 +302,18 @@ impl Engine {
     #[cold]
     pub(super) fn new_source(
         &mut self,
-        sighting: &Sighting<'_, '_>,
+        captured: &CapturedMessage<'_, '_>,
         attack: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let Sighting { path, seen, .. } = *sighting;
+        let CapturedMessage { path, seen, .. } = *captured;
         if !self.setting.policy.is_on_for(Rule::Flood, path.victim) {
             return;
         }
         let limit = self.setting.policy.limits.flood;
         if let Some(count) = self.targets.new_source(path.victim, limit, seen.now) {
-            let charge = Charge::new(Rule::Flood, attack, false, count).quoting(sighting);
-            self.alarm((path, sighting.source_port), &charge, seen, findings);
+            let charge = Charge::new(Rule::Flood, attack, false, count).quoting(captured);
+            self.alarm((path, captured.source_port), &charge, seen, findings);
         }
     }
 }

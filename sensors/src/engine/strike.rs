@@ -6,7 +6,7 @@ use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope, T
 use sip::{Message, StartLine};
 
 use super::charge::Charge;
-use super::{Engine, Seen, Sighting};
+use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::bad_registrations::Outcome;
 use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
@@ -29,15 +29,15 @@ const EXTENSION: usize = 6;
 #[derive(Clone, Copy)]
 pub(super) struct Rejected<'a, 'b> {
     pub(super) path: Path,
-    pub(super) seen: Seen,
+    pub(super) seen: PacketContext,
     pub(super) attempt: &'a Attempt,
     /// The response, or else a request with the same account.
     pub(super) message: Option<&'a Message<'b>>,
 }
 
 impl<'a, 'b> Rejected<'a, 'b> {
-    pub(super) const fn of(sighting: &Sighting<'a, 'b>, attempt: &'a Attempt) -> Self {
-        Self { path: sighting.path, seen: sighting.seen, attempt, message: Some(sighting.message) }
+    pub(super) const fn of(captured: &CapturedMessage<'a, 'b>, attempt: &'a Attempt) -> Self {
+        Self { path: captured.path, seen: captured.seen, attempt, message: Some(captured.message) }
     }
 
     const fn place(&self) -> (Path, u16) {

@@ -9,7 +9,7 @@ use log_format::event::{AttackKind, Rule};
 use log_format::time::Timestamp;
 
 use super::charge::Charge;
-use super::{Engine, Seen};
+use super::{Engine, PacketContext};
 use crate::detect::budgets::LENIENCE;
 use crate::detect::probes::{COMES_BACK, Monitoring};
 use crate::detect::protected::Neighbours;
@@ -36,7 +36,7 @@ struct Waiter {
     due: Timestamp,
     place: (Path, u16),
     charge: Charge,
-    seen: Seen,
+    seen: PacketContext,
     /// What worked from the source then.
     neighbours: Neighbours,
 }
@@ -74,7 +74,7 @@ impl Engine {
         &mut self,
         place: (Path, u16),
         charge: Charge,
-        seen: Seen,
+        seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         let neighbours = self.neighbours(place, seen);
@@ -101,7 +101,7 @@ impl Engine {
 
     /// Whether a charge of enumeration may be about the first lines of a gateway, which a system
     /// refuses without asking for a password because they were removed.
-    pub(super) fn may_be_removed_accounts(&mut self, path: Path, charge: &Charge, seen: Seen) -> bool {
+    pub(super) fn may_be_removed_accounts(&mut self, path: Path, charge: &Charge, seen: PacketContext) -> bool {
         charge.attack == AttackKind::Register
             && charge.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
             && !self.has_business(path, seen)
@@ -113,15 +113,15 @@ impl Engine {
 
     /// Ends the wait of a source that went on. Returns `seen` with the frame that reached the
     /// limit.
-    pub(super) fn stop_waiting(&mut self, (path, rule): (Path, Rule), seen: Seen) -> Seen {
+    pub(super) fn stop_waiting(&mut self, (path, rule): (Path, Rule), seen: PacketContext) -> PacketContext {
         let waiting = &mut self.waiting.for_success;
         let waiter =
             waiting.iter().position(|waiter| waiter.is_about(path, rule)).and_then(|at| waiting.remove(at));
-        waiter.map_or(seen, |waiter| Seen { packet: waiter.seen.packet, ..seen })
+        waiter.map_or(seen, |waiter| PacketContext { packet: waiter.seen.packet, ..seen })
     }
 
     /// Whether a source that is charged with a sweep is monitoring, or may yet show that it is.
-    pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), charge: &Charge, seen: Seen) -> bool {
+    pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), charge: &Charge, seen: PacketContext) -> bool {
         let source =
             self.sources.get(place.0.source).filter(|_| self.setting.policy.limits.spares_monitoring);
         let Some(source) = source else { return false };
@@ -149,7 +149,7 @@ impl Engine {
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(waiter) = self.waiting.for_success.pop_front_if(|waiter| waiter.due <= due) {
             let Waiter { place, charge, seen, neighbours: before, due: _ } = waiter;
-            let seen = Seen { now, at: seen.at.after(now.since(seen.now)), ..seen };
+            let seen = PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen };
             // The count of a large office's accounts no longer grows, but a new gateway's port fills.
             let after = self.neighbours(place, seen);
             if after.accounts <= before.accounts && after.port <= before.port {
@@ -167,7 +167,7 @@ impl Engine {
                 self.convict(
                     place,
                     charge,
-                    Seen { now, at: seen.at.after(now.since(seen.now)), ..seen },
+                    PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen },
                     findings,
                 );
             }

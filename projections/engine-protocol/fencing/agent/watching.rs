@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::ids::{Epoch, HostId, VpsId};
 
 use super::{Act, Frame, Gateway, Notice, Standing};
-use crate::fencing::{Duty, Sighting, SipTarget, Watched};
+use crate::fencing::{Duty, WatchStatus, SipTarget, Watched};
 
 /// The time between two claims. One frame of a call renews a lease, so claims must be dense.
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
@@ -285,20 +285,20 @@ impl Watching {
         }
     }
 
-    pub(super) fn sightings(&self, now: Duration) -> Vec<Sighting> {
+    pub(super) fn watch_statuses(&self, now: Duration) -> Vec<WatchStatus> {
         let is_ticking = now <= self.last_tick + LONGEST_PAUSE;
-        let sighting = |server: &Server| {
+        let watch_status = |server: &Server| {
             let is_silent = is_ticking && server.is_silent(now);
             // An answer holds until the server's next turn, however many others are asked meanwhile.
             let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
             let has_answered = holds || server.has_answered_lately(now);
-            Sighting {
+            WatchStatus {
                 vps: server.order.vps,
                 epoch: server.order.epoch,
                 answers: (has_answered || is_silent).then_some(has_answered),
                 is_fenced: is_ticking && server.is_fenced(),
             }
         };
-        self.servers.values().filter(|server| server.order.duty != Duty::Replace).map(sighting).collect()
+        self.servers.values().filter(|server| server.order.duty != Duty::Replace).map(watch_status).collect()
     }
 }

@@ -56,12 +56,12 @@ struct Offence {
     due: Due,
     reason: BlockReason,
     block: BlockId,
-    seen: Sighting,
+    seen: Observer,
 }
 
 /// The host that saw an attack, and the time by its clock.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::decide) struct Sighting {
+pub(in crate::decide) struct Observer {
     pub(in crate::decide) host: HostId,
     pub(in crate::decide) at: Timestamp,
 }
@@ -70,12 +70,12 @@ pub(in crate::decide) struct Sighting {
 pub(in crate::decide) fn observe(
     model: &Model,
     event: AttackEvent,
-    sighting: (BlockId, Sighting),
+    observer: (BlockId, Observer),
     at: Timestamp,
 ) -> Vec<Event> {
     match event {
-        AttackEvent::Observed(observed) => report_attack(model, observed, sighting, at),
-        AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, sighting, at),
+        AttackEvent::Observed(observed) => report_attack(model, observed, observer, at),
+        AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, observer, at),
         AttackEvent::StandingSeen(seen) => vec![super::standing::seen(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::standing::spared(&spared)],
         AttackEvent::Noted(noted) => {
@@ -89,7 +89,7 @@ pub(in crate::decide) fn observe(
 fn report_attack(
     model: &Model,
     observed: AttackObserved,
-    (block, seen): (BlockId, Sighting),
+    (block, seen): (BlockId, Observer),
     at: Timestamp,
 ) -> Vec<Event> {
     let observed =
@@ -136,7 +136,7 @@ fn aimed(source: IpAddr, scope: Scope, due: Due) -> (IpAddr, Scope) {
 fn count_strikes(
     model: &Model,
     counted: StrikesCounted,
-    (block, seen): (BlockId, Sighting),
+    (block, seen): (BlockId, Observer),
     at: Timestamp,
 ) -> Vec<Event> {
     let deltas: Vec<StrikeDelta> = counted

@@ -60,7 +60,7 @@ impl Lan {
     }
 
     fn answers(&self) -> Vec<Option<bool>> {
-        self.findings().sightings.iter().map(|own| own.answers).collect()
+        self.findings().watch_statuses.iter().map(|own| own.answers).collect()
     }
 
     fn is_lost(&self) -> bool {
@@ -127,9 +127,9 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
         lan.pass(5, router);
         lan.agent.order(&orders, lan.now);
         lan.pass(10, router);
-        assert!(lan.findings().sightings.iter().all(|own| own.answers == Some(false) && !own.is_fenced));
+        assert!(lan.findings().watch_statuses.iter().all(|own| own.answers == Some(false) && !own.is_fenced));
         lan.pass(1, router);
-        assert!(lan.findings().sightings.iter().all(|own| own.is_fenced), "{servers} on {networks}");
+        assert!(lan.findings().watch_statuses.iter().all(|own| own.is_fenced), "{servers} on {networks}");
         assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
     }
 }

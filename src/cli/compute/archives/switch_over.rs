@@ -33,7 +33,7 @@ const LEAST_BOOT_TIME: Duration = Duration::from_secs(30);
 const MOST_BOOT_TIME: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// An old machine notices within this time that its server is there. It then returns sooner.
-const SIGHTING_TIME: Duration = Duration::from_secs(3);
+const DETECTION_TIME: Duration = Duration::from_secs(3);
 /// What a server has written in a failed trial is of no use, and the phones are waiting.
 const GRACE_SECONDS: u32 = 5;
 /// How long an old machine may take to serve again, or to fall silent, once it knows.
@@ -289,7 +289,7 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
     let mut has_asked_for_call = false;
     loop {
         let finding = place::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
-        if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= SIGHTING_TIME
+        if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
         {
             need_no_signal()?;
         }

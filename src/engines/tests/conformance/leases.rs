@@ -394,7 +394,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
 
     host.start_engine_service(&[]);
-    let is_fenced = |epoch| watch(&host, Some(epoch)).sightings.iter().any(|own| own.is_fenced);
+    let is_fenced = |epoch| watch(&host, Some(epoch)).watch_statuses.iter().any(|own| own.is_fenced);
     wait_until("the claims of a cancelled takeover are over", || is_fenced(0));
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
     wait_until("the claims have lasted", || is_fenced(1));

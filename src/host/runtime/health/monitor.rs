@@ -100,7 +100,7 @@ impl Watched {
 
 /// A server at one look.
 #[derive(Clone, Copy)]
-struct Sighting<'a> {
+struct HealthSample<'a> {
     vps: &'a Vps,
     /// Since when the log had its state before the vitals were read.
     log_since: Timestamp,
@@ -206,7 +206,7 @@ impl ServiceMonitor {
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
             let Some(vps) = compute.vps(*id) else { continue };
-            self.look_at_server(blocks, Sighting { vps, log_since: *log_since, vitals, now }, &mut look);
+            self.look_at_server(blocks, HealthSample { vps, log_since: *log_since, vitals, now }, &mut look);
         }
         self.look_at_systems(blocks, &mut look);
         look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
@@ -242,12 +242,12 @@ impl ServiceMonitor {
         }
     }
 
-    fn look_at_server(&mut self, blocks: Blocks<'_>, sighting: Sighting<'_>, look: &mut Look) {
-        let Sighting { vps, log_since, vitals, now } = sighting;
+    fn look_at_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, look: &mut Look) {
+        let HealthSample { vps, log_since, vitals, now } = sample;
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
         let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
-        let is_young = vitals.is_some() && self.follow_run(blocks.views, sighting, own);
+        let is_young = vitals.is_some() && self.follow_run(blocks.views, sample, own);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(vps.id).or_default();
         if !vps.is_on {
@@ -304,18 +304,18 @@ impl ServiceMonitor {
             ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
         look.health.servers.insert(vps.id.to_string(), health);
         let Some(run) = run.filter(|_| is_in_service && log_since == vps.condition.1) else { return };
-        look.reports.extend(self.follow_service(blocks, sighting, run, condition));
+        look.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(vps, &back, now.wall);
         look.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
-        look.reports.extend(is_young.then(|| self.bring_phones_back(compute, sighting, run, back)).flatten());
+        look.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
     }
 
     /// Follows whether a running server serves. Returns the report that ends its outage.
     fn follow_service(
         &mut self,
         blocks: Blocks<'_>,
-        Sighting { vps, vitals, now, .. }: Sighting<'_>,
+        HealthSample { vps, vitals, now, .. }: HealthSample<'_>,
         run: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
@@ -353,8 +353,8 @@ impl ServiceMonitor {
 
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
     /// run has begun lately, on this host.
-    fn follow_run(&mut self, views: &ReadModels, sighting: Sighting<'_>, own: Option<&ServerVitals>) -> bool {
-        let (Sighting { vps, now, .. }, compute) = (sighting, &views.compute);
+    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerVitals>) -> bool {
+        let (HealthSample { vps, now, .. }, compute) = (sample, &views.compute);
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
         let (addresses, began) = (addresses_of(vps), now.wall.before(run.unwrap_or_default()));
         let (watched, log_now) = (self.servers.entry(vps.id).or_default(), views.log_time(now.wall));
@@ -413,11 +413,11 @@ impl ServiceMonitor {
     fn bring_phones_back(
         &mut self,
         compute: &Compute,
-        sighting: Sighting<'_>,
+        sample: HealthSample<'_>,
         run: Duration,
         count: PhonesBack,
     ) -> Option<Report> {
-        let Sighting { vps, now, .. } = sighting;
+        let HealthSample { vps, now, .. } = sample;
         let watched = self.servers.get_mut(&vps.id)?;
         // A phone that connects too early is refused, and then waits for a minute or more.
         let answers = watched.watch.has_answered_lately(now.monotonic)
