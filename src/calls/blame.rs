@@ -64,28 +64,28 @@ fn silence(call: &Call) -> Option<Verdict> {
         };
         call.answered().filter(move |(other, leg)| *other != place && lasts(leg))
     };
-    if let Some((place, leg, span)) = first(State::Misdirected, |leg| &leg.hearing.leaving) {
-        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.hearing.astray?.get(end)?.to_string()));
+    if let Some((place, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
+        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.leg_audio.astray?.get(end)?.to_string()));
         return Some((
             side(call, leg),
             CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, place, span) },
         ));
     }
-    if let Some((place, leg, span)) = first(State::Missing, |leg| &leg.hearing.arriving) {
+    if let Some((place, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
         let is_silent = |other: &Leg| {
-            other.hearing.arriving.fault(&State::Missing).is_some_and(|own| overlaps(own.span, span))
+            other.leg_audio.arriving.fault(&State::Missing).is_some_and(|own| overlaps(own.span, span))
         };
         let is_all = others(place, span).any(|(_, other)| is_silent(other))
-            || (leg.hearing.leaving.packets + leg.hearing.arriving.packets == 0
+            || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
                 && others(place, span).count() == 0);
         let (blame, code) =
             if is_all { (Blame::Unknown, Code::NoAudio) } else { (side(call, leg), Code::PeerSilent) };
         return Some((blame, finding(call, code, place, span)));
     }
-    if let Some((place, leg, span)) = first(State::Unheard, |leg| &leg.hearing.leaving) {
+    if let Some((place, leg, span)) = first(State::Unheard, |leg| &leg.leg_audio.leaving) {
         return Some((side(call, leg), finding(call, Code::Unheard, place, span)));
     }
-    let (place, _, span) = first(State::Missing, |leg| &leg.hearing.leaving)?;
+    let (place, _, span) = first(State::Missing, |leg| &leg.leg_audio.leaving)?;
     let has_source = others(place, span).next().is_some();
     let (blame, code) =
         if has_source { (Blame::Server, Code::ServerSilent) } else { (Blame::Unknown, Code::NoneLeaves) };
@@ -95,7 +95,7 @@ fn silence(call: &Call) -> Option<Verdict> {
 fn impairment(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
     let directions =
-        call.answered().flat_map(|(place, leg)| leg.hearing.directions().map(|own| (place, leg, own)));
+        call.answered().flat_map(|(place, leg)| leg.leg_audio.directions().map(|own| (place, leg, own)));
     let bad = Vec::from_iter(
         directions
             .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_harm(), trip)),
@@ -121,15 +121,15 @@ fn impairment(call: &Call) -> Option<Verdict> {
 }
 
 fn trace<'a>(call: &'a Call, (place, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
-    let (left, reported) = (leg.hearing.leaving.worst, leg.hearing.leaving.worst_reported);
+    let (left, reported) = (leg.leg_audio.leaving.worst, leg.leg_audio.leaving.worst_reported);
     let source = left.source.filter(|(_, arrived)| explains(*arrived, left.harm));
     let (origin, (place, leg), worst) =
         match source.and_then(|(place, _)| Some((place, call.legs.get(place)?))) {
-            _ if is_inbound => (Origin::BeforeArrival, (place, leg), leg.hearing.arriving.worst),
+            _ if is_inbound => (Origin::BeforeArrival, (place, leg), leg.leg_audio.arriving.worst),
             _ if 2.0 * left.harm.percent() + ON_THE_WAY_PERCENT <= reported.harm.percent() => {
                 (Origin::OnTheWayOut, (place, leg), reported)
             }
-            Some(source) => (Origin::BeforeArrival, source, source.1.hearing.arriving.worst),
+            Some(source) => (Origin::BeforeArrival, source, source.1.leg_audio.arriving.worst),
             None => (Origin::InTheSystem, (place, leg), left),
         };
     Trace { origin, place, leg, worst }
@@ -137,7 +137,7 @@ fn trace<'a>(call: &'a Call, (place, leg): (usize, &'a Leg), is_inbound: bool) -
 
 fn figures(call: &Call, code: Code, Trace { origin, place, leg, worst }: &Trace<'_>) -> CallFinding {
     let timeline =
-        if *origin == Origin::BeforeArrival { &leg.hearing.arriving } else { &leg.hearing.leaving };
+        if *origin == Origin::BeforeArrival { &leg.leg_audio.arriving } else { &leg.leg_audio.leaving };
     CallFinding {
         loss_percent: rounded(worst.harm.missed_percent(), 1),
         jitter_ms: rounded(worst.harm.jitter_ms, 1),
@@ -150,7 +150,7 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict 
         other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
             && worst.worst.harm.percent() < 3.0 * other.worst.harm.percent()
     });
-    let (blame, code) = if worst.leg.hearing.troubled < 2 * worst.leg.hearing.troubled_with_others {
+    let (blame, code) = if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
         (Blame::Uplink, Code::ManyArriveBad)
     } else if has_rival {
         (Blame::Unknown, Code::BothArriveBad)
@@ -177,7 +177,7 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 
 /// The side that has two thirds of the round trip.
 fn delayed(call: &Call) -> Option<Verdict> {
-    let (trip, of) = (call.round_trip_ms(), |leg: &Leg| leg.hearing.reports.lasting_trip_ms());
+    let (trip, of) = (call.round_trip_ms(), |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms());
     let (place, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
     let found = CallFinding {
         code: Code::Delayed,

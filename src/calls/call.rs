@@ -139,9 +139,9 @@ impl Call {
     pub(crate) fn is_guess(&self) -> bool {
         let [first, others @ ..] = &self.legs[..] else { return false };
         let shares_audio = |leg: &Leg| {
-            leg.hearing.streams.iter().any(|one| {
+            leg.leg_audio.streams.iter().any(|one| {
                 first
-                    .hearing
+                    .leg_audio
                     .streams
                     .iter()
                     .any(|own| own.id.ssrc == one.id.ssrc && own.is_inbound != one.is_inbound)
@@ -163,7 +163,7 @@ impl Call {
 
     /// From one end to the other and back, as far as RTCP tells it.
     pub(crate) fn round_trip_ms(&self) -> f64 {
-        let trips = self.answered().map(|(_, leg)| leg.hearing.reports.lasting_trip_ms());
+        let trips = self.answered().map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
         let (longest, next) = trips.fold((0.0, 0.0), |(longest, next): (f64, f64), trip| {
             (longest.max(trip), next.max(longest.min(trip)))
         });
@@ -172,7 +172,7 @@ impl Call {
 
     /// That of the worst stretch of any direction.
     fn mos(&self) -> Option<f64> {
-        let directions = self.answered().flat_map(|(_, leg)| leg.hearing.directions());
+        let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
         heard.map(|(own, _)| own.grade.mos(own.worst_harm(), self.round_trip_ms())).reduce(f64::min)
     }

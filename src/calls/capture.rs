@@ -103,7 +103,7 @@ impl CapturedCalls {
         for (address, (_, ledger)) in
             self.systems.iter_mut().filter(|(_, (_, ledger))| ledger.open_calls(now).len() != 0)
         {
-            ledger.hear(&audio, &[*address], now);
+            ledger.record_audio(&audio, &[*address], now);
         }
         mark_bad_uplink(self.systems.values_mut().map(|(_, ledger)| ledger));
         self.counters.retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use sensors::signalling::{Dialog, Hop, Media, Signal};
 
 use crate::accounts::Accounts;
-use crate::hearing::Hearing;
+use crate::leg_audio::LegAudio;
 use crate::timeline::Span;
 use crate::tolls::Mark;
 use crate::{rounded, second};
@@ -64,7 +64,7 @@ pub(crate) struct Leg {
     /// A request within the call without a response: its CSeq, whether it is the peer's, and its time.
     pending: Option<(u32, bool, Timestamp)>,
     pub(crate) fault: Option<Fault>,
-    pub(crate) hearing: Box<Hearing>,
+    pub(crate) leg_audio: Box<LegAudio>,
     /// Of its INVITE, and then of the answer.
     pub(crate) dialog: Dialog,
     /// Whether the peer has ended or refused it, or has confirmed its end.
@@ -99,7 +99,7 @@ impl Leg {
             answer: (0, false, 0),
             pending: None,
             fault: None,
-            hearing: Box::default(),
+            leg_audio: Box::default(),
             dialog: Dialog::default(),
             is_released: false,
             toll: Mark::default(),
@@ -261,7 +261,7 @@ impl Leg {
         self.own.last.as_ref().is_some_and(|media| {
             // Behind NAT, a system names an address that it does not have.
             let mut ends = self
-                .hearing
+                .leg_audio
                 .streams
                 .iter()
                 .map(|own| if own.is_inbound { own.id.destination } else { own.id.source });
@@ -284,7 +284,7 @@ impl Leg {
                 false => AudioState::Paused,
             }
         });
-        let had_early_media = self.hearing.arriving.packets + self.hearing.leaving.packets != 0;
+        let had_early_media = self.leg_audio.arriving.packets + self.leg_audio.leaving.packets != 0;
         let begin = self.answered.filter(|_| !had_early_media).unwrap_or(self.hop.at);
         ((from.max(begin), self.ended.map_or(until, |(at, _)| at.min(until))), silence)
     }
@@ -292,7 +292,7 @@ impl Leg {
     /// Whether audio from this address is the peer's, and no stranger's.
     pub(crate) fn is_peer(&self, address: SocketAddr) -> bool {
         let sent_to = self
-            .hearing
+            .leg_audio
             .streams
             .iter()
             .map(|stream| if stream.is_inbound { stream.id.source } else { stream.id.destination });
@@ -310,7 +310,7 @@ impl Leg {
         // The receiver chooses the numbers of the payload types.
         let offers = if stream.1 { [&self.own, &self.far] } else { [&self.far, &self.own] };
         let mut codecs = offers.into_iter().flat_map(|offers| &offers.last).flat_map(|media| &media.codecs);
-        self.hearing.count(
+        self.leg_audio.count(
             stream,
             [before, now],
             codecs.find(|codec| codec.payload_type == now.payload_type),
@@ -330,8 +330,8 @@ impl Leg {
 
     /// `span` is that of its call so far, and `round_trip_ms` that between the call's ends.
     pub(crate) fn shown(&self, (began, until): Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
-        let ([from, to, dialled], reports) = (self.numbers.clone(), &self.hearing.reports);
-        let (streams, timeline) = self.hearing.shown(began, round_trip_ms);
+        let ([from, to, dialled], reports) = (self.numbers.clone(), &self.leg_audio.reports);
+        let (streams, timeline) = self.leg_audio.shown(began, round_trip_ms);
         CallLeg {
             call_id: self.call_id.clone(),
             inbound: self.is_inbound,

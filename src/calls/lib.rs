@@ -13,7 +13,7 @@ mod counter;
 mod failure;
 #[doc(hidden)]
 pub mod fuzzing;
-mod hearing;
+mod leg_audio;
 mod index;
 mod ledger;
 mod leg;

@@ -28,7 +28,7 @@ const fn kind(head: &ReportHead) -> u32 {
 pub(crate) struct Report {
     /// Whether any of the system's audio has reached it. `None` without a report block: some
     /// gateways never send one, however well they hear.
-    pub(crate) hears: Option<bool>,
+    pub(crate) receives_audio: Option<bool>,
     /// The loss in percent and the jitter in milliseconds, unless they are encrypted, or are
     /// about a stream that has stopped.
     pub(crate) figures: Option<(f64, f64)>,
@@ -69,7 +69,7 @@ impl Reports {
         self.last_received = head.at;
         let (is_sender, has_block) = (kind(head) == SENDER_REPORT, head.words[0] >> 24 & 0x1f != 0);
         let mut report = Report {
-            hears: has_block.then_some(true),
+            receives_audio: has_block.then_some(true),
             figures: None,
             packets: is_sender.then_some(head.words[5]),
         };
@@ -78,7 +78,7 @@ impl Reports {
             && let Some((_, rate)) = sent.filter(|(own, _)| has_block && *own == ssrc)
         {
             let has_advanced = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
-            report.hears = Some(has_advanced);
+            report.receives_audio = Some(has_advanced);
             // Without a new packet, a peer repeats its last figures or makes some up.
             if has_advanced {
                 let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };

@@ -211,7 +211,7 @@ impl Timeline {
         self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).harm_in(time)
     }
 
-    fn take_report(&mut self, Report { hears, figures, .. }: Report, now: Timestamp) {
+    fn take_report(&mut self, Report { receives_audio: hears, figures, .. }: Report, now: Timestamp) {
         let Some(hears) = hears else { return };
         let last = self.reported.replace((now, self.packets));
         let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);

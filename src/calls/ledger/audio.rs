@@ -41,7 +41,7 @@ struct Ports<'a>(BTreeMap<u16, Vec<Place>>, &'a [IpAddr]);
 
 impl Ledger {
     /// Takes a reading of the audio of the system with these addresses.
-    pub fn hear(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
+    pub fn record_audio(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let (ports, reading) = (self.begin_reading(addresses), self.readings.number);
         let time = |micros| now.before(Duration::from_micros(audio.now.saturating_sub(micros)));
         let former = std::mem::take(&mut self.readings.counts);
@@ -56,7 +56,7 @@ impl Ledger {
                 let leg = place.flatten().and_then(|place| self.leg(place, span.1)).filter(|leg| {
                     !is_inbound
                         || leg.is_peer(id.source)
-                        || (UNNAMED_PACKETS <= counts.packets && leg.hearing.arriving.packets == 0)
+                        || (UNNAMED_PACKETS <= counts.packets && leg.leg_audio.arriving.packets == 0)
                 });
                 if leg.map(|leg| leg.count((*id, is_inbound, reading), [&before, counts])).is_some() {
                     self.readings.counts.insert(*id, *counts);
@@ -66,12 +66,12 @@ impl Ledger {
             }
         }
         for is_inbound in [false, true] {
-            self.hear_reports(audio, &ports, is_inbound, now);
+            self.record_reports(audio, &ports, is_inbound, now);
         }
         self.end_reading(audio, addresses, now);
     }
 
-    fn hear_reports(&mut self, audio: &ServerAudio, ports: &Ports<'_>, is_inbound: bool, now: Timestamp) {
+    fn record_reports(&mut self, audio: &ServerAudio, ports: &Ports<'_>, is_inbound: bool, now: Timestamp) {
         for (id, head) in &audio.reports {
             let at = now.before(Duration::from_micros(audio.now.saturating_sub(head.at)));
             // RTCP has the ports of its audio, or the next ones.
@@ -81,10 +81,10 @@ impl Ledger {
             let place = ways.iter().find_map(|way| self.place_of(ports, (way, is_inbound), (at, at)));
             let Some(leg) = place.and_then(|place| self.leg(place, at)) else { continue };
             if !is_inbound {
-                leg.hearing.reports.sent(head);
+                leg.leg_audio.reports.sent(head);
             } else if leg.is_peer(id.source) {
                 let is_encrypted = leg.is_encrypted();
-                leg.hearing.take_report(head, is_encrypted);
+                leg.leg_audio.take_report(head, is_encrypted);
             }
         }
     }
@@ -97,8 +97,8 @@ impl Ledger {
             for (position, leg) in call.legs.iter_mut().enumerate() {
                 leg.has_changed = false;
                 if has_changed {
-                    leg.hearing.arriving.unsettle();
-                    leg.hearing.leaving.unsettle();
+                    leg.leg_audio.arriving.unsettle();
+                    leg.leg_audio.leaving.unsettle();
                 }
                 leg.own
                     .addresses
@@ -125,7 +125,7 @@ impl Ledger {
             // A phone that has missed or refused the BYE goes on with its stream.
             let fits = (addresses.contains(&own.ip()) || is_named)
                 && leg.hop.at <= until.after(SLACK)
-                && (is_in_time || leg.hearing.streams.iter().any(|known| known.id == *id));
+                && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
             fits.then(|| {
                 (
                     (is_in_time, leg.hop.at <= until),
@@ -148,11 +148,11 @@ impl Ledger {
     fn end_reading(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let since = std::mem::replace(&mut self.readings.at, now);
         let strains = std::mem::replace(&mut self.readings.strain, audio.strain).zip(audio.strain);
-        self.calls.values_mut().for_each(|call| listen(call, (since, now), addresses, !audio.is_partial));
-        let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.hearing.arrives_troubled());
+        self.calls.values_mut().for_each(|call| extend_timelines(call, (since, now), addresses, !audio.is_partial));
+        let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.leg_audio.arrives_troubled());
         let troubled = self.calls.values().filter(|call| is_troubled(call)).count();
         for call in self.calls.values_mut() {
-            if call.legs.iter().any(|leg| leg.hearing.arriving.has_flowed || leg.hearing.leaving.has_flowed) {
+            if call.legs.iter().any(|leg| leg.leg_audio.arriving.has_flowed || leg.leg_audio.leaving.has_flowed) {
                 call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
                 call.strain = strains
                     .map(|(before, after)| grown(call.strain.unwrap_or_default(), before, after))
@@ -163,23 +163,23 @@ impl Ledger {
 }
 
 /// Adds the time since the last reading to the timelines of a call.
-fn listen(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
+fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
     let expected = Vec::from_iter(call.legs.iter().map(|leg| leg.expects(span, addresses, is_whole)));
     for (leg, (span, silence)) in call.legs.iter_mut().zip(&expected) {
-        leg.hearing.end_arriving(*span, silence.clone());
+        leg.leg_audio.end_arriving(*span, silence.clone());
     }
     let talking = expected.iter().zip(call.legs.iter().enumerate());
     let talking =
         Vec::from_iter(talking.filter(|((span, silence), _)| span.0 < span.1 && silence.is_some()).map(
             |((_, silence), (place, leg))| {
-                let arriving = &leg.hearing.arriving;
+                let arriving = &leg.leg_audio.arriving;
                 let speaks = *silence == Some(AudioState::Missing) && arriving.has_speech;
                 (place, speaks, arriving.harm())
             },
         ));
     let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
     call.is_bypassed = is_anchored == Some(false);
-    if (call.is_bypassed || !is_whole) && call.legs.iter().all(|leg| !leg.hearing.arriving.has_flowed) {
+    if (call.is_bypassed || !is_whole) && call.legs.iter().all(|leg| !leg.leg_audio.arriving.has_flowed) {
         let talked = expected.iter().filter(|(_, silence)| silence.is_some());
         call.unmeasured += talked.map(|((from, until), _)| until.since(*from)).max().unwrap_or_default();
     }
@@ -187,11 +187,11 @@ fn listen(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
         // A leg that is alone may get its own audio back, or a prompt, and then just be listened to.
         let sources = || talking.iter().filter(|(other, ..)| *other != place || talking.len() == 1);
         let is_owed = sources()
-            .any(|(other, speaks, _)| *speaks && (*other != place || leg.hearing.leaving.packets == 0));
+            .any(|(other, speaks, _)| *speaks && (*other != place || leg.leg_audio.leaving.packets == 0));
         let silence =
             silence.map(|own| if own == AudioState::Missing && !is_owed { AudioState::Quiet } else { own });
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
-        leg.hearing.end_leaving(
+        leg.leg_audio.end_leaving(
             (span, silence),
             source.map(|(place, _, harm)| (*place, *harm)),
             leg.is_phone,
@@ -218,10 +218,10 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let (mut legs, mut troubled) = (0, Vec::new());
     for (system, ledger) in ledgers.enumerate() {
         let own = ledger.calls.values_mut().flat_map(|call| &mut call.legs);
-        for leg in own.filter(|leg| leg.hearing.arriving.has_flowed) {
+        for leg in own.filter(|leg| leg.leg_audio.arriving.has_flowed) {
             legs += 1;
             systems.insert(system);
-            if leg.hearing.arrives_troubled() {
+            if leg.leg_audio.arrives_troubled() {
                 bad_peers.insert(if leg.is_phone {
                     leg.hop.peer.ip()
                 } else {
@@ -236,7 +236,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
         && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {
-        troubled.into_iter().for_each(|leg| leg.hearing.troubled_with_others += 1);
+        troubled.into_iter().for_each(|leg| leg.leg_audio.troubled_with_others += 1);
     }
 }
 

@@ -285,7 +285,7 @@ impl Recordings {
         calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
         let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
         calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
-            own.ledger.hear(audio.get(system)?, &own.terms.addresses, now);
+            own.ledger.record_audio(audio.get(system)?, &own.terms.addresses, now);
             Some(&mut own.ledger)
         }));
         let all = self.systems.values_mut().chain(&mut gone);

@@ -20,7 +20,7 @@ const TROUBLE_PERCENT: f64 = 1.0;
 const TROUBLE_JITTER_MS: f64 = 7.5;
 
 #[derive(Default)]
-pub(crate) struct Hearing {
+pub(crate) struct LegAudio {
     pub(crate) streams: Vec<Stream>,
     pub(crate) reports: Reports,
     pub(crate) arriving: Timeline,
@@ -38,7 +38,7 @@ pub(crate) struct Hearing {
     pub(crate) troubled_with_others: u32,
 }
 
-impl Hearing {
+impl LegAudio {
     /// Adds what the reading with this number has counted of a stream.
     pub(crate) fn count(
         &mut self,
