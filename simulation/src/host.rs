@@ -147,7 +147,7 @@ struct Process {
     ticks: u32,
     unreachable: BTreeSet<HostId>,
     told: u64,
-    turn: Turn,
+    iteration: IterationState,
     ending: Option<Ending>,
     /// The kernel's blocks from the log, updated by single changes.
     kernel: FirewallPlan,
@@ -162,10 +162,10 @@ struct Process {
 /// The process ends after this many outputs of its next turn, and is down for some time.
 pub(crate) type Ending = (usize, Duration);
 /// The outputs of a turn, and the number after which the process ends.
-pub(crate) type Turned = (Vec<Output>, Option<Ending>);
+pub(crate) type IterationOutput = (Vec<Output>, Option<Ending>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Turn {
+enum IterationState {
     Idle,
     Due,
 }
@@ -290,7 +290,7 @@ impl Host {
             ticks: 0,
             unreachable: BTreeSet::new(),
             told: 0,
-            turn: Turn::Idle,
+            iteration: IterationState::Idle,
             ending: None,
             kernel,
             provisional: BTreeSet::new(),
@@ -328,8 +328,8 @@ impl Host {
         self.drive.begin_end(if is_fetching { CHANGES_OF_A_FETCH } else { CHANGES_OF_A_WRITE }, prng);
         // Log, spool and chapters may each have got further than the others.
         let first = prng.below(3);
-        for turn in 0..3 {
-            match (first + turn) % 3 {
+        for iteration in 0..3 {
+            match (first + iteration) % 3 {
                 0 => self.spool.end(),
                 1 => self.drive.abandon(),
                 _ => self.workshop.end(),
@@ -380,18 +380,18 @@ impl Host {
     }
 
     /// Whether a turn must be planned now: there is an input, and no turn is planned yet.
-    pub(crate) fn plan_turn(&mut self) -> bool {
+    pub(crate) fn plan_iteration(&mut self) -> bool {
         let Some(process) = &mut self.process else { return false };
-        std::mem::replace(&mut process.turn, Turn::Due) == Turn::Idle
+        std::mem::replace(&mut process.iteration, IterationState::Due) == IterationState::Idle
     }
 
     /// Handles all inputs in one turn. Returns the outputs, and the number after which the process
     /// ends.
-    pub(crate) fn turn(&mut self, at: Duration) -> Turned {
+    pub(crate) fn iteration(&mut self, at: Duration) -> IterationOutput {
         let (now, durable) = (self.clock.read(at), self.drive.durable());
         let mut outputs = Vec::new();
         let Some(process) = &mut self.process else { return (outputs, None) };
-        process.turn = Turn::Idle;
+        process.iteration = IterationState::Idle;
         let mut inputs = Vec::new();
         // The writer's progress comes before the answers of peers that depend on it.
         if process.told < durable {

@@ -6,7 +6,7 @@ mod members;
 mod phases;
 mod servers;
 mod spools;
-mod turns;
+mod iterations;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -37,7 +37,7 @@ pub use self::phases::{run, run_with, run_with_servers, shrink};
 use self::servers::Servers;
 
 /// Maximum time before the driver handles its inputs.
-const TURN_WITHIN: Duration = Duration::from_micros(500);
+const ITERATION_WITHIN: Duration = Duration::from_micros(500);
 /// Maximum time before the writer starts with queued jobs.
 const WRITER_WITHIN: Duration = Duration::from_micros(200);
 /// Time after which an idle writer does small work.
@@ -176,7 +176,7 @@ pub struct Failure {
 #[derive(Debug)]
 enum Event {
     /// A host handles its inputs.
-    Turn(HostId, Life),
+    Iteration(HostId, Life),
     /// A host's clock ticks.
     Tick(HostId, Life),
     /// A message arrives.
@@ -300,7 +300,7 @@ impl World {
         self.now = self.now.max(at);
         self.figures.events += 1;
         match event {
-            Event::Turn(host, life) if self.runs(host, life, Event::Turn) => return self.turn(host),
+            Event::Iteration(host, life) if self.runs(host, life, Event::Iteration) => return self.iteration(host),
             Event::Tick(host, life) if self.runs(host, life, Event::Tick) => self.tick(host),
             Event::WriterTakes(host, life) if self.runs(host, life, Event::WriterTakes) => {
                 return self.writer_takes(host);
@@ -320,7 +320,7 @@ impl World {
             Event::WorkshopFinishes(host, life) if self.runs(host, life, Event::WorkshopFinishes) => {
                 self.workshop_finishes(host)?
             }
-            Event::Turn(..)
+            Event::Iteration(..)
             | Event::Tick(..)
             | Event::WorkshopFinishes(..)
             | Event::SpoolTakes(..)
@@ -369,22 +369,22 @@ impl World {
         host.tick();
         let (next, life) = (host.clock.true_time(TICK), host.life());
         self.schedule(next, Event::Tick(id, life));
-        self.plan_turn(id);
+        self.plan_iteration(id);
     }
 
     /// Adds an input to a host's inbox.
     fn offer(&mut self, id: HostId, input: Input) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
         host.push(input);
-        self.plan_turn(id);
+        self.plan_iteration(id);
     }
 
-    fn plan_turn(&mut self, id: HostId) {
+    fn plan_iteration(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        if host.plan_turn() {
+        if host.plan_iteration() {
             let life = host.life();
-            let after = self.prng.up_to(TURN_WITHIN);
-            self.schedule(after, Event::Turn(id, life));
+            let after = self.prng.up_to(ITERATION_WITHIN);
+            self.schedule(after, Event::Iteration(id, life));
         }
     }
 

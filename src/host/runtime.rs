@@ -204,7 +204,7 @@ impl Host {
                     if workers.have_ended() {
                         bail!("the launcher of workers has ended");
                     }
-                    if self.handle.state.has_turned.swap(false, Ordering::Relaxed) {
+                    if self.handle.state.has_iterated.swap(false, Ordering::Relaxed) {
                         pulse.beat();
                     }
                 }

@@ -291,13 +291,13 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        self.begin_turn(inputs, now, outputs);
-        self.end_turn(now, outputs);
+        self.begin_iteration(inputs, now, outputs);
+        self.end_iteration(now, outputs);
     }
 
     /// The first half of [`Node::handle_all`]. A shell that carries out its outputs before
-    /// [`Node::end_turn`] has disks and peers work on the next group while the last one is folded.
-    pub fn begin_turn(
+    /// [`Node::end_iteration`] has disks and peers work on the next group while the last one is folded.
+    pub fn begin_iteration(
         &mut self,
         inputs: impl IntoIterator<Item = Input>,
         now: Now,
@@ -323,8 +323,8 @@ impl Node {
         }
     }
 
-    /// The second half of [`Node::handle_all`]; it must follow each [`Node::begin_turn`].
-    pub fn end_turn(&mut self, now: Now, outputs: &mut Vec<Output>) {
+    /// The second half of [`Node::handle_all`]; it must follow each [`Node::begin_iteration`].
+    pub fn end_iteration(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if self.is_halted {
             return;
         }

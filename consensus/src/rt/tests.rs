@@ -55,14 +55,14 @@ async fn another_host_replaces_a_lost_leader() {
 }
 
 /// An input of a driver.
-enum Turn {
+enum DriverInput {
     Input(Input),
     Peer(PeerEvent),
     Wake,
     Stop,
 }
 
-impl From<PeerEvent> for Turn {
+impl From<PeerEvent> for DriverInput {
     fn from(event: PeerEvent) -> Self {
         Self::Peer(event)
     }
@@ -77,7 +77,7 @@ struct Cluster {
 }
 
 struct Running {
-    inbox: mpsc::Sender<Turn>,
+    inbox: mpsc::Sender<DriverInput>,
     transport: Transport,
     driver: JoinHandle<()>,
     ticks: tokio::task::JoinHandle<()>,
@@ -124,7 +124,7 @@ impl Cluster {
     }
 
     fn run(&mut self, host: HostId, listener: TcpListener, wal: Wal<MemoryDisk>, restored: Restored) {
-        let (inbox, turns) = mpsc::channel(1_024);
+        let (inbox, receiver) = mpsc::channel(1_024);
         let mut peers = self.addresses.clone();
         peers.remove(&host);
         let config = TransportConfig {
@@ -150,7 +150,7 @@ impl Cluster {
             let _ = output.send(to, PeerMessage::Raft(message));
         };
         // With a full inbox, the driver is awake anyway.
-        let writer = Writer::start(wal, output, move || drop(wake.try_send(Turn::Wake))).unwrap();
+        let writer = Writer::start(wal, output, move || drop(wake.try_send(DriverInput::Wake))).unwrap();
         let driver = Driver {
             core,
             writer,
@@ -164,14 +164,14 @@ impl Cluster {
         let ticking = inbox.clone();
         let ticks = tokio::spawn(async move {
             let mut interval = tokio::time::interval(TICK);
-            while ticking.send(Turn::Input(Input::Tick)).await.is_ok() {
+            while ticking.send(DriverInput::Input(Input::Tick)).await.is_ok() {
                 interval.tick().await;
             }
         });
         let running = Running {
             inbox,
             transport,
-            driver: std::thread::spawn(move || driver.drive(turns)),
+            driver: std::thread::spawn(move || driver.drive(receiver)),
             ticks,
             read: seen,
         };
@@ -181,7 +181,7 @@ impl Cluster {
     async fn stop(&mut self, host: HostId) {
         let Running { inbox, transport, driver, ticks, read: _ } = self.running.remove(&host).unwrap();
         ticks.abort();
-        assert!(inbox.send(Turn::Stop).await.is_ok());
+        assert!(inbox.send(DriverInput::Stop).await.is_ok());
         transport.shutdown().await;
         tokio::task::spawn_blocking(|| driver.join().unwrap()).await.unwrap();
         self.leader.send_if_modified(|leader| leader.take_if(|leader| *leader == host).is_some());
@@ -230,7 +230,7 @@ impl Running {
     async fn propose(&self, number: u32) {
         let data = Bytes::copy_from_slice(&number.to_be_bytes());
         let ticket = Ticket::new(number.into());
-        let proposal = Turn::Input(Input::Propose(Proposal { ticket, data }));
+        let proposal = DriverInput::Input(Input::Propose(Proposal { ticket, data }));
         assert!(self.inbox.send(proposal).await.is_ok());
     }
 
@@ -242,16 +242,16 @@ impl Running {
 }
 
 impl Driver {
-    fn drive(mut self, mut turns: mpsc::Receiver<Turn>) {
+    fn drive(mut self, mut receiver: mpsc::Receiver<DriverInput>) {
         let mut effects = Vec::new();
-        while let Some(first) = turns.blocking_recv() {
+        while let Some(first) = receiver.blocking_recv() {
             let mut inputs = Vec::new();
-            for turn in std::iter::once(first).chain(std::iter::from_fn(|| turns.try_recv().ok())) {
-                match turn {
-                    Turn::Stop => return self.writer.shutdown(),
-                    Turn::Wake => {}
-                    Turn::Input(input) => inputs.push(input),
-                    Turn::Peer(PeerEvent { from, input }) => inputs.extend(peer_input(from, input)),
+            for received in std::iter::once(first).chain(std::iter::from_fn(|| receiver.try_recv().ok())) {
+                match received {
+                    DriverInput::Stop => return self.writer.shutdown(),
+                    DriverInput::Wake => {}
+                    DriverInput::Input(input) => inputs.push(input),
+                    DriverInput::Peer(PeerEvent { from, input }) => inputs.extend(peer_input(from, input)),
                 }
             }
             // After the inbox was read, but before its inputs are handled.

@@ -203,7 +203,7 @@ impl Checks {
     }
 
     /// Checks a host after a turn.
-    pub(crate) fn after_turn(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
+    pub(crate) fn after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
         let Some(node) = host.node() else { return Ok(()) };
         let status = node.consensus();
         self.leadership.look(id, host.life(), &status)?;

@@ -21,7 +21,7 @@ use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::{End, Rot};
 use crate::donors::{Others, Running};
-use crate::host::{BootError, Health, Host, Turned};
+use crate::host::{BootError, Health, Host, IterationOutput};
 use crate::spoil::{Folder, Spoil};
 
 /// Time after which a process that ended because of a damaged disk is restarted, as by `systemd`.
@@ -44,11 +44,11 @@ pub fn is_panic_caught() -> bool {
 }
 
 /// A turn of a process with a damaged disk. Returns its message if it aborted.
-pub(super) fn turn_on_spoiled(host: &mut Host, at: Duration) -> Result<Turned, String> {
+pub(super) fn iterate_on_damaged_disk(host: &mut Host, at: Duration) -> Result<IterationOutput, String> {
     PANIC_IS_CAUGHT.set(true);
-    let turned = catch_unwind(AssertUnwindSafe(|| host.turn(at)));
+    let result = catch_unwind(AssertUnwindSafe(|| host.iteration(at)));
     PANIC_IS_CAUGHT.set(false);
-    turned.map_err(|panic| said(&*panic))
+    result.map_err(|panic| said(&*panic))
 }
 
 impl World {

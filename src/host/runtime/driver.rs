@@ -22,7 +22,7 @@ use super::storage::checkpoints;
 use super::storage::spool::SpoolOrders;
 
 /// Inputs in one turn at most, so that outputs are not delayed.
-const TURN: usize = 4_096;
+const MAX_INPUTS_PER_ITERATION: usize = 4_096;
 /// Raft's tick: elections after 1 s to 2 s of silence, heartbeats every 200 ms
 /// (`consensus::core::CoreConfig`).
 const TICK: Duration = Duration::from_millis(100);
@@ -99,9 +99,9 @@ impl Driver {
                 std::mem::take(&mut self.unreachable).into_iter().map(|host| Input::Unreachable { host }),
             );
             self.add_ticks(now, &mut inputs);
-            self.node.begin_turn(inputs, now, &mut outputs);
+            self.node.begin_iteration(inputs, now, &mut outputs);
             outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
-            self.node.end_turn(now, &mut outputs);
+            self.node.end_iteration(now, &mut outputs);
             outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
             if let Some(job) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
@@ -112,7 +112,7 @@ impl Driver {
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.outlets.host.state.applied.send_if_modified(advance);
             self.reply();
-            self.outlets.host.state.has_turned.store(true, Ordering::Relaxed);
+            self.outlets.host.state.has_iterated.store(true, Ordering::Relaxed);
             if stop {
                 return Ok(());
             }
@@ -146,7 +146,7 @@ impl Driver {
             false => due.saturating_sub(self.outlets.host.clocks.now().monotonic),
         };
         let mut inputs = Vec::new();
-        for message in self.inbox.take(within, commands, TURN) {
+        for message in self.inbox.take(within, commands, MAX_INPUTS_PER_ITERATION) {
             match message {
                 Message::Input(input) => inputs.push(input),
                 Message::Peer(event) => inputs.extend(from_peer(event, &self.outlets.host)),

@@ -25,7 +25,7 @@ pub(crate) struct SharedState {
     /// The last entry in the read models.
     pub(crate) applied: watch::Sender<LogIndex>,
     /// Whether the node has had a turn since the last look of the main thread.
-    pub(crate) has_turned: AtomicBool,
+    pub(crate) has_iterated: AtomicBool,
     /// An entry at or behind the last erasure: states that were folded before it must not stay on
     /// the disk.
     pub(crate) erased: watch::Sender<LogIndex>,
@@ -73,7 +73,7 @@ impl SharedState {
     pub(crate) fn of(node: &Node) -> Self {
         Self {
             applied: watch::Sender::new(node.applied()),
-            has_turned: AtomicBool::new(false),
+            has_iterated: AtomicBool::new(false),
             erased: watch::Sender::new(LogIndex::new(0)),
             members: watch::Sender::new(node.members()),
             trust: watch::Sender::new(node.trust()),

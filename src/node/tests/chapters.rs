@@ -12,30 +12,30 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
     // Long after it leads.
     for _ in 0..50 {
         now += TICK;
-        asked += turn(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
+        asked += iteration(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
     }
     assert_eq!(asked, 1);
     assert_eq!(rolled_up(&host), Some(false));
     // It could not be read: it is asked for again, later.
-    turn(&mut host, Input::Counted { chapter: CHAPTER, counts: None }, now);
+    iteration(&mut host, Input::Counted { chapter: CHAPTER, counts: None }, now);
     let mut again = |seconds: u64| {
         let end = now + Duration::from_secs(seconds);
         let mut asked = 0;
         while now < end {
             now += TICK;
-            asked += turn(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
+            asked += iteration(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
         }
         asked
     };
     assert_eq!((again(5), again(10)), (0, 1));
-    turn(&mut host, Input::Counted { chapter: CHAPTER, counts: Some(Vec::new()) }, now);
-    turn(&mut host, Input::Tick, now + TICK);
+    iteration(&mut host, Input::Counted { chapter: CHAPTER, counts: Some(Vec::new()) }, now);
+    iteration(&mut host, Input::Tick, now + TICK);
     let erased = host.node.model().chapters().erased_upto();
     assert!(rolled_up(&host) == Some(true) || erased.is_some());
 }
 
 #[test]
-fn what_a_snapshot_brought_is_folded_a_piece_a_turn() {
+fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
     const ENTRIES: u64 = 3 * (apply::READ_BYTES as u64) / DATA;
     const DATA: u64 = 1 << 16;
     let host = Host::new(ONE, &[ONE], |wal| {
@@ -60,7 +60,7 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_turn() {
     let mut node = host.node;
     let at_end = LogPosition { index: LogIndex::new(ENTRIES), term: Term::new(1) };
     node.begin_after(at_end);
-    let mut turns = 0;
+    let mut iterations = 0;
     while node.applied() < at_end.index {
         let before = node.applied();
         assert!(node.is_folding());
@@ -69,9 +69,9 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_turn() {
         assert!(before < node.applied(), "every turn folds");
         let tells = outputs.iter().any(|output| matches!(output, Output::Members(_)));
         assert_eq!(tells, node.applied() == at_end.index, "who once were members is told to nobody");
-        turns += 1;
+        iterations += 1;
     }
-    assert!(1 < turns && turns < 10, "{turns} turns");
+    assert!(1 < iterations && iterations < 10, "{iterations} turns");
     assert!(!node.is_folding());
 }
 
@@ -85,7 +85,7 @@ fn rolled_up(host: &Host) -> Option<bool> {
 }
 
 /// Handles an input and the writer's answers to it, and returns the outputs that remain.
-fn turn(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
+fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
     let mut inputs = std::collections::VecDeque::from([input]);
     let mut done = Vec::new();
     while let Some(input) = inputs.pop_front() {

@@ -10,13 +10,13 @@ fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
     for number in [5, 6] {
         assert_eq!(entries(&propose(&mut cluster, number..=number, now)), [0; 0]);
     }
-    let answers = turn(&mut cluster, follower, vec![Input::Peer { from: leader, message: append }], now);
+    let answers = iteration(&mut cluster, follower, vec![Input::Peer { from: leader, message: append }], now);
     let answers = answers.into_iter().map(|(_, message)| Input::Peer { from: follower, message });
-    let sent = turn(&mut cluster, leader, answers.collect(), now);
+    let sent = iteration(&mut cluster, leader, answers.collect(), now);
     assert_eq!(entries(&sent), [2, 2], "one message for each follower");
     assert_eq!(cluster.host(leader).replies.len(), 4);
     let (_, message) = sent.into_iter().find(|(to, _)| *to == follower).expect("it gets the group");
-    turn(&mut cluster, follower, vec![Input::Peer { from: leader, message }], now);
+    iteration(&mut cluster, follower, vec![Input::Peer { from: leader, message }], now);
     assert_eq!(cluster.node(follower).applied(), cluster.node(leader).applied());
 }
 
@@ -28,7 +28,7 @@ fn a_group_waits_for_distant_hosts_only_briefly() {
     assert_eq!(entries(&propose(&mut cluster, 5..=5, now)), [0; 0]);
     let until = cluster.node(leader).gathers_until(at(now)).expect("it is busy");
     assert!(until < now + TICK);
-    assert_eq!(entries(&turn(&mut cluster, leader, Vec::new(), until)), [1, 1]);
+    assert_eq!(entries(&iteration(&mut cluster, leader, Vec::new(), until)), [1, 1]);
 }
 
 #[test]
@@ -47,11 +47,11 @@ fn propose(cluster: &mut Cluster, numbers: std::ops::RangeInclusive<u8>, now: Du
         let body = block(&format!("192.0.2.{number}"));
         Input::Submit { ticket: Ticket::new(number.into()), id: id(number), by: ana(), body }
     };
-    turn(cluster, cluster.leader(), numbers.map(submit).collect(), now)
+    iteration(cluster, cluster.leader(), numbers.map(submit).collect(), now)
 }
 
 /// Gives a host inputs and the reports of its writer; delivers nothing that it sends.
-fn turn(cluster: &mut Cluster, id: HostId, mut inputs: Vec<Input>, now: Duration) -> Sent {
+fn iteration(cluster: &mut Cluster, id: HostId, mut inputs: Vec<Input>, now: Duration) -> Sent {
     let host = cluster.hosts.get_mut(&id).expect("the host exists");
     let mut sent = Vec::new();
     loop {

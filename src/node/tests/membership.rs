@@ -43,7 +43,7 @@ fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
     let outcome = cluster.submit(ONE, id(1), CommandBody::EnrolHost { host, name, addresses, peer });
     assert!(matches!(outcome, Outcome::Committed { .. }), "{outcome:?}");
     let node = &mut cluster.hosts.get_mut(&ONE).expect("the host exists").node;
-    let mut turn = |input: Input| {
+    let mut iteration = |input: Input| {
         let mut outputs = Vec::new();
         node.handle_all([input], now, &mut outputs);
         outputs
@@ -61,18 +61,18 @@ fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
             |output: &Output| matches!(output, Output::Reply { outcome: Outcome::Rejected(_), .. });
         outputs.iter().any(is_refused)
     };
-    let (change, kind) = written(turn(Input::Tick));
+    let (change, kind) = written(iteration(Input::Tick));
     assert_eq!(kind, EntryKind::ConfChange);
     // Both change the settings of version 0; the log still writes the change of members.
     for ticket in [2, 3] {
         let changes = vec![log_format::event::SettingChange::BlockSeconds(vec![u64::from(ticket) * 60])];
         let body = CommandBody::ChangeSettings { expected_version: 0, changes };
         let input = Input::Submit { ticket: Ticket::new(ticket.into()), id: id(ticket), by: ana(), body };
-        assert!(!refused(&turn(input)));
+        assert!(!refused(&iteration(input)));
     }
-    let outputs = turn(Input::Persisted { number: change });
+    let outputs = iteration(Input::Persisted { number: change });
     assert!(!refused(&outputs), "the one is not even proposed: {outputs:?}");
     let (settings, kind) = written(outputs);
     assert_eq!(kind, EntryKind::Normal);
-    assert!(refused(&turn(Input::Persisted { number: settings })));
+    assert!(refused(&iteration(Input::Persisted { number: settings })));
 }

@@ -15,15 +15,15 @@ use crate::network::Fate;
 use crate::workshop::ChapterOrder;
 
 impl World {
-    pub(super) fn turn(&mut self, id: HostId) -> Result<(), Violation> {
+    pub(super) fn iteration(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
         let (mut outputs, ending) = if host.is_spoiled {
-            match damage::turn_on_spoiled(host, self.now) {
-                Ok(turn) => turn,
+            match damage::iterate_on_damaged_disk(host, self.now) {
+                Ok(iteration) => iteration,
                 Err(what) => return self.abort(id, &what),
             }
         } else {
-            host.turn(self.now)
+            host.iteration(self.now)
         };
         self.look(id)?;
         let Some((after, down)) = ending else { return self.carry_out_all(id, outputs) };
@@ -49,7 +49,7 @@ impl World {
     fn look(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get(&id) else { return Ok(()) };
         let before = self.checks.entries();
-        self.checks.after_turn(id, host)?;
+        self.checks.after_iteration(id, host)?;
         if let Some(node) = host.node().filter(|_| before < self.checks.entries()) {
             let picture = picture(&node.consensus(), node.applied());
             self.trace.line(self.now, format_args!("host {id}: {picture}"));
@@ -235,7 +235,7 @@ impl World {
             self.send(id, to, message)?;
         }
         if self.hosts.get(&id).is_some_and(Host::is_up) {
-            self.plan_turn(id);
+            self.plan_iteration(id);
         }
         Ok(())
     }
