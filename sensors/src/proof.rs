@@ -211,7 +211,7 @@ impl NonceEcho {
 
     /// Notes that a victim sent a nonce to a source.
     pub(crate) fn sent(&mut self, to: IpAddr, (by, is_ours): (IpAddr, bool), nonce: &[u8], now: Timestamp) {
-        self.turn(now);
+        self.rotate(now);
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
         self.current.sent.set(nonce);
@@ -224,7 +224,7 @@ impl NonceEcho {
     /// Notes that others than its receiver may know a nonce.
     #[cold]
     pub(crate) fn share(&mut self, nonce: &[u8], now: Timestamp) {
-        self.turn(now);
+        self.rotate(now);
         self.note_shared(self.nonce_hash(nonce), now);
     }
 
@@ -245,7 +245,7 @@ impl NonceEcho {
 
     /// What credentials with this nonce prove about their source.
     pub(crate) fn proves(&mut self, Repeated { nonce, pair }: Repeated, now: Timestamp) -> Echo {
-        self.turn(now);
+        self.rotate(now);
         if !self.has(pair) {
             return Echo::Nothing;
         }
@@ -273,7 +273,7 @@ impl NonceEcho {
         (tag, origin): (&[u8], TagOrigin),
         now: Timestamp,
     ) {
-        self.turn(now);
+        self.rotate(now);
         let hash = self.tag_hash(to, by, tag);
         let is_predictable =
             is_checksum(tag) || (origin == TagOrigin::Refused && self.is_of_others(hash, by, tag));
@@ -296,7 +296,7 @@ impl NonceEcho {
         tag: &[u8],
         now: Timestamp,
     ) -> Option<TagOrigin> {
-        self.turn(now);
+        self.rotate(now);
         let origins = [TagOrigin::Predictable, TagOrigin::Refused, TagOrigin::Answered];
         let hash = self.tag_hash(from, to, tag);
         origins.into_iter().find(|origin| self.has(origin.mark(hash)))
@@ -304,7 +304,7 @@ impl NonceEcho {
 
     /// Remembers a keyed hash of some other fact, for as long as a nonce.
     pub(crate) fn mark(&mut self, fact: u64, now: Timestamp) {
-        self.turn(now);
+        self.rotate(now);
         self.note(fact);
     }
 
@@ -363,7 +363,7 @@ impl NonceEcho {
 
     /// Starts a new generation when the current one is old or full. Under a flood of challenges,
     /// the latest nonces matter most.
-    fn turn(&mut self, now: Timestamp) {
+    fn rotate(&mut self, now: Timestamp) {
         self.settle();
         let age = now.since(self.started);
         if age < GENERATION && self.held < self.size.nonces() {

@@ -30,14 +30,14 @@ const TRY_AGAIN: Duration = Duration::from_secs(10);
 
 /// Whether a chore that has an answer may be ordered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Turn {
+enum NextRun {
     /// From this time on, by the monotonic clock.
     From(Duration),
     /// Not before its answer.
     Ordered,
 }
 
-impl Turn {
+impl NextRun {
     fn is_due(self, now: Now) -> bool {
         matches!(self, Self::From(from) if from <= now.monotonic)
     }
@@ -47,12 +47,12 @@ impl Turn {
 pub(super) struct Saving {
     /// The newest state from which this host can start.
     newest: Option<Header>,
-    save: Turn,
+    save: NextRun,
     /// The newest state, the last erased entry, and whether old events expire, at the last tidying.
     tidied: Option<(ChapterNumber, LogIndex, bool)>,
     /// The chapters that are not whole here; `None` until all were checked.
     lacking: Option<Vec<ChapterNumber>>,
-    mend: Turn,
+    mend: NextRun,
     /// Whether chapters have come since the check was ordered.
     has_more_chapters: bool,
     /// The state that came with a snapshot, until consensus has installed that.
@@ -62,7 +62,7 @@ pub(super) struct Saving {
 
 impl Default for Saving {
     fn default() -> Self {
-        let now = Turn::From(Duration::ZERO);
+        let now = NextRun::From(Duration::ZERO);
         Self {
             newest: None,
             save: now,
@@ -118,12 +118,12 @@ impl Node {
         }
         self.saving.fetched.take_if(|state| state.applied() <= self.applied);
         if let Some(order) = self.saving.save.is_due(now).then(|| self.state_to_save(now)).flatten() {
-            self.saving.save = Turn::Ordered;
+            self.saving.save = NextRun::Ordered;
             outputs.push(Output::Chore(Chore::Save(order)));
         }
         if self.saving.mend.is_due(now) && !self.has_whole_log() {
             let has_more = std::mem::take(&mut self.saving.has_more_chapters);
-            self.saving.mend = Turn::Ordered;
+            self.saving.mend = NextRun::Ordered;
             outputs.push(Output::Chore(Chore::Mend(self.saving.lacking.take().filter(|_| !has_more))));
         }
         let erased = self.model.chapters().erased_upto().map(|(_, last)| last).unwrap_or_default();
@@ -167,13 +167,13 @@ impl Node {
     /// A state is saved, or could not be.
     pub(super) fn saved(&mut self, header: Option<Header>, now: Now) {
         self.saving.save =
-            Turn::From(if header.is_some() { now.monotonic } else { now.monotonic + TRY_AGAIN });
+            NextRun::From(if header.is_some() { now.monotonic } else { now.monotonic + TRY_AGAIN });
         self.saving.newest = header.or(self.saving.newest);
     }
 
     /// The old chapters and the states are checked.
     pub(super) fn mended(&mut self, Mended { lacking, has_changed }: Mended, now: Now) {
-        (self.saving.lacking, self.saving.mend) = (lacking, Turn::From(now.monotonic + TRY_AGAIN));
+        (self.saving.lacking, self.saving.mend) = (lacking, NextRun::From(now.monotonic + TRY_AGAIN));
         if has_changed {
             // What has come may hold erased data, and the newest state may have been damaged.
             (self.saving.newest, self.saving.tidied) = (None, None);

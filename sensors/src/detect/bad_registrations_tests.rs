@@ -76,13 +76,13 @@ fn drops(facts: SourceFacts, strikes: impl IntoIterator<Item = Strike>) -> Vec<(
 /// The evidence of strikes of these strengths, a second apart.
 fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
     let strikes =
-        strengths.iter().zip(0..).map(|(kind, turn)| Strike { strength: *kind, ..wrong(1, turn * 1_000) });
+        strengths.iter().zip(0..).map(|(kind, iteration)| Strike { strength: *kind, ..wrong(1, iteration * 1_000) });
     verdicts(UNKNOWN_SOURCE, strikes).into_iter().map(|(number, triggered)| (number, triggered.evidence)).collect()
 }
 
 /// Quick guesses at one account, each from a new port.
 fn from_new_ports(count: u16) -> impl Iterator<Item = Strike> {
-    (0..count).map(|turn| Strike { port: 30_000 + turn, ..wrong(1, turn.into()) })
+    (0..count).map(|iteration| Strike { port: 30_000 + iteration, ..wrong(1, iteration.into()) })
 }
 
 #[test]
@@ -167,10 +167,10 @@ fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
 #[test]
 fn a_source_with_standing_loses_a_port_first_unless_phones_share_it() {
     let port = |port| Some(Scope::AddressPort(port));
-    let ten_each = (0..50).map(|turn| Strike { port: 1 + turn / 10, ..wrong(1, turn.into()) });
+    let ten_each = (0..50).map(|iteration| Strike { port: 1 + iteration / 10, ..wrong(1, iteration.into()) });
     let expected = [(10, port(1)), (20, port(2)), (30, port(3)), (40, port(4)), (50, Some(Scope::Address))];
     assert_eq!(drops(known(Port::Idle), ten_each), expected);
-    let at_one = |port| drops(known(port), (0..400).map(|turn| wrong(1, turn)));
+    let at_one = |port| drops(known(port), (0..400).map(|iteration| wrong(1, iteration)));
     assert_eq!(at_one(Port::Phone), [(10, port(5060))]);
     assert_eq!(at_one(Port::Trunk), [(10, None), (50, port(5060))]);
     assert_eq!(at_one(Port::Shared), [(10, None)]);
@@ -180,14 +180,14 @@ fn a_source_with_standing_loses_a_port_first_unless_phones_share_it() {
 fn the_networks_of_one_customer_share_larger_budgets() {
     let first = |network: fn(u16) -> u16| {
         let mut rule = rule();
-        (1..600).find_map(|turn| {
-            let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(turn), 0, 0, 0, 1).into();
-            let outcome = rule.strike((source, VICTIM), (wrong(1, turn.into()), UNKNOWN_SOURCE), |_| true);
-            outcome.unwrap().triggered.map(|triggered| (turn, triggered.scope))
+        (1..600).find_map(|iteration| {
+            let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(iteration), 0, 0, 0, 1).into();
+            let outcome = rule.strike((source, VICTIM), (wrong(1, iteration.into()), UNKNOWN_SOURCE), |_| true);
+            outcome.unwrap().triggered.map(|triggered| (iteration, triggered.scope))
         })
     };
-    assert_eq!(first(|turn| turn / 3), Some((30, Scope::Prefix(56))));
-    assert_eq!(first(|turn| turn << 8), Some((100, Scope::Prefix(48))));
+    assert_eq!(first(|iteration| iteration / 3), Some((30, Scope::Prefix(56))));
+    assert_eq!(first(|iteration| iteration << 8), Some((100, Scope::Prefix(48))));
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn the_strikes_of_a_source_with_standing_never_reach_the_leader() {
 fn the_first_failures_of_many_accounts_wait_within_a_bound() {
     let crowd = |doubt, accounts| {
         let strength = if doubt == Doubt::OldNonce { Strength::Unproven } else { Strength::Proven };
-        let strikes = (0..100).map(|turn| Strike { doubt, strength, ..wrong(turn % accounts, turn * 50) });
+        let strikes = (0..100).map(|iteration| Strike { doubt, strength, ..wrong(iteration % accounts, iteration * 50) });
         verdicts(SourceFacts { is_registration: doubt != Doubt::Call, ..UNKNOWN_SOURCE }, strikes)[0].0
     };
     assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Doubt::None, accounts)), [10, 11, 21, 21]);
@@ -229,7 +229,7 @@ fn a_message_counts_once_before_and_after_its_destination_is_translated() {
 #[test]
 fn unknown_sources_have_few_tries_at_an_account_under_attack() {
     // The owner may mistype too, and strangers always try such accounts.
-    let strikes = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, turn)| wrong(account, turn));
+    let strikes = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, iteration)| wrong(account, iteration));
     let triggered = verdicts(SourceFacts { is_account_attacked: true, ..UNKNOWN_SOURCE }, strikes());
     let first = triggered.first().map(|(number, triggered)| (*number, triggered.rule, triggered.count));
     assert_eq!(first, Some((6, Rule::AccountUnderAttack, 5)));

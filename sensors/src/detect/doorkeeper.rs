@@ -45,7 +45,7 @@ impl Doorkeeper {
     /// Whether the source was seen within the last minutes. Adds it.
     pub(crate) fn knows(&mut self, subject: Subject, now: Timestamp) -> bool {
         if GENERATION <= now.since(self.started) || FULL <= self.taken {
-            self.turn(now);
+            self.rotate(now);
         }
         let hash = self.key.hash(Purpose::Source).long(subject.number()).finish();
         let (step, mut place) = ((hash >> 32) | 1, hash);
@@ -64,7 +64,7 @@ impl Doorkeeper {
         !is_new || was_known
     }
 
-    fn turn(&mut self, now: Timestamp) {
+    fn rotate(&mut self, now: Timestamp) {
         let is_recent = now.since(self.started) < GENERATION * 2;
         let ended = std::mem::replace(&mut self.current, Bits::new(BITS / 64));
         self.previous = if is_recent { ended } else { Bits::new(BITS / 64) };

@@ -51,7 +51,7 @@ pub(crate) struct Sliding {
 
 impl Sliding {
     pub(crate) fn add(&mut self, amount: u16, window: Duration, now: Timestamp) {
-        self.turn(window, now);
+        self.rotate(window, now);
         self.newer = self.newer.saturating_add(amount);
     }
 
@@ -64,18 +64,18 @@ impl Sliding {
 
     /// The count within the window that ends now.
     pub(crate) fn sum(&self, window: Duration, now: Timestamp) -> u32 {
-        let mut turned = *self;
-        turned.turn(window, now);
-        if turned.older == 0 {
-            return u32::from(turned.newer);
+        let mut rotated = *self;
+        rotated.rotate(window, now);
+        if rotated.older == 0 {
+            return u32::from(rotated.newer);
         }
         let length = window.as_nanos().max(1);
         let into = u128::from(now.nanos()) % length;
-        let older = u128::from(turned.older) * (length - into) / length;
-        u32::from(turned.newer) + u32::try_from(older).unwrap_or(u32::MAX)
+        let older = u128::from(rotated.older) * (length - into) / length;
+        u32::from(rotated.newer) + u32::try_from(older).unwrap_or(u32::MAX)
     }
 
-    fn turn(&mut self, window: Duration, now: Timestamp) {
+    fn rotate(&mut self, window: Duration, now: Timestamp) {
         let length = u64::try_from(window.as_nanos()).unwrap_or(u64::MAX).max(1);
         // A u32 of one-second buckets lasts for more than a hundred years.
         let bucket = u32::try_from(now.nanos() / length).unwrap_or(u32::MAX);

@@ -365,13 +365,13 @@ mod tests {
     fn a_phone_that_connects_again_and_again_does_not_renew_the_ration_of_its_account() {
         let name = Name { user: 1, owner: 1, login: 1 };
         let mut office = Office::default();
-        let mut is_spared = |turn: u16, second: u64| {
+        let mut is_spared = |iteration: u16, second: u64| {
             let now = Timestamp::ZERO.after(Duration::from_secs(second));
-            office.meet((0, turn), name, Kind::Connection, seconds(now));
-            office.hang_up((0, turn), seconds(now));
-            office.spares_return((0, 10_000 + turn), name, now)
+            office.meet((0, iteration), name, Kind::Connection, seconds(now));
+            office.hang_up((0, iteration), seconds(now));
+            office.spares_return((0, 10_000 + iteration), name, now)
         };
-        let spared = (1..1_000).filter(|turn| is_spared(*turn, 2 * u64::from(*turn))).count();
+        let spared = (1..1_000).filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration))).count();
         assert_eq!(spared, RATION as usize);
         assert!(is_spared(1_000, u64::from(LASTS) + 2_000), "the next day");
     }

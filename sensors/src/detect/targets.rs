@@ -104,7 +104,7 @@ impl Targets {
         let hash = self.key.hash(Purpose::Source).address(source).finish();
         let hour = now.nanos() / u64::try_from(limit.within.as_nanos()).unwrap_or(u64::MAX).max(1);
         let Some(target) = self.systems.entry(Subject::of(system)) else { return Level::Usual };
-        target.turn(hour);
+        target.rotate(hour);
         target.unknown_sources.add(hash);
         let unknown_sources = target.unknown_sources.count();
         let is_raised = limit.count.max(target.usual.saturating_mul(FACTOR) / 8) <= unknown_sources;
@@ -194,7 +194,7 @@ impl Target {
     }
 
     /// Starts another hour.
-    fn turn(&mut self, hour: u64) {
+    fn rotate(&mut self, hour: u64) {
         let passed = hour.saturating_sub(self.hour);
         if passed == 0 {
             return;

@@ -56,7 +56,7 @@ impl Dialog {
                     request(message, ("BYE", &contact, number), via(hop.system, message), &routes);
                 let target = format!("sip:{}", hop.system);
                 dialog.for_system =
-                    turned(&request(message, ("BYE", &target, LAST_CSEQ), via(hop.peer, message), &[]));
+                    reversed(&request(message, ("BYE", &target, LAST_CSEQ), via(hop.peer, message), &[]));
             }
             StartLine::Request { .. } => {}
             StartLine::Response { .. } => return None,
@@ -108,7 +108,7 @@ fn request(
 }
 
 /// The same request from the other end.
-fn turned(request: &str) -> String {
+fn reversed(request: &str) -> String {
     request.replacen("\r\nTo: ", "\r\nf: ", 1).replacen("\r\nFrom: ", "\r\nt: ", 1)
 }
 
@@ -131,7 +131,7 @@ mod tests {
         assert!(
             dialog.for_peer.contains("10\r\nRoute: <sip:a;lr>\r\nRoute: <sip:b;lr>\r\nFrom: <sip:1@x>;tag=f")
         );
-        let turned = sip::parse(dialog.for_system.as_bytes()).unwrap();
-        assert_eq!(turned.from().and_then(|from| from.tag()), Some(&b"t"[..]));
+        let reversed = sip::parse(dialog.for_system.as_bytes()).unwrap();
+        assert_eq!(reversed.from().and_then(|from| from.tag()), Some(&b"t"[..]));
     }
 }

@@ -541,12 +541,12 @@ fn invented_credentials_hide_no_enumeration() {
 #[test]
 fn invented_credentials_at_one_system_excuse_no_sweep() {
     let mut wire = wire();
-    for (turn, host) in [10, 10, 11, 12, 13, 14].into_iter().enumerate() {
+    for (iteration, host) in [10, 10, 11, 12, 13, 14].into_iter().enumerate() {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
         let number = wire.fresh();
         let mut options = request("OPTIONS", ATTACKER, (victim, "100"), number)
             .header("To", format!("<sip:100@{}>", victim.ip()));
-        if turn == 1 {
+        if iteration == 1 {
             let made_up = wire.authorize(&phone(ATTACKER.ip().octets(), 5060, "x"), "x", "made up");
             options = options.header("Authorization", made_up);
         }

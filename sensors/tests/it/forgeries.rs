@@ -10,26 +10,26 @@ use crate::wire::Wire;
 /// Forged traffic, made by the number of its turn.
 type Forgery = fn(&mut Wire, u64);
 
-fn call(turn: u64) -> Ask {
-    Ask { called: format!("{}0044207946{turn:04}", turn % 9), ..ask("INVITE", 5060, "visitor") }
+fn call(iteration: u64) -> Ask {
+    Ask { called: format!("{}0044207946{iteration:04}", iteration % 9), ..ask("INVITE", 5060, "visitor") }
 }
 
 /// A refused call whose ACK has this tag.
-fn refused_with(wire: &mut Wire, turn: u64, (asked, tag): (&str, &str)) {
-    let (call, tag) = (call(turn), format!(";tag={tag}"));
-    wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", turn, (asked, &[])));
-    wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", turn, (&tag, &[])));
-    wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", turn, (&tag, &[])));
+fn refused_with(wire: &mut Wire, iteration: u64, (asked, tag): (&str, &str)) {
+    let (call, tag) = (call(iteration), format!(";tag={tag}"));
+    wire.send(call.from, call.to, &call.text("INVITE sip:pbx SIP/2.0", iteration, (asked, &[])));
+    wire.send(call.to, call.from, &call.text("SIP/2.0 404 Not Found", iteration, (&tag, &[])));
+    wire.send(call.from, call.to, &call.text("ACK sip:pbx SIP/2.0", iteration, (&tag, &[])));
 }
 
 const FORGERIES: [(&str, Forgery); 5] = [
-    ("the tag of a challenge", |wire, turn| _ = call(turn).gets(wire, 401)),
-    ("a tag that is the branch", |wire, turn| refused_with(wire, turn, ("", &format!("z9hG4bK{turn:06}")))),
-    ("a tag of his own", |wire, turn| {
-        refused_with(wire, turn, (&format!(";tag=mine{turn}"), &format!("mine{turn}")))
+    ("the tag of a challenge", |wire, iteration| _ = call(iteration).gets(wire, 401)),
+    ("a tag that is the branch", |wire, iteration| refused_with(wire, iteration, ("", &format!("z9hG4bK{iteration:06}")))),
+    ("a tag of his own", |wire, iteration| {
+        refused_with(wire, iteration, (&format!(";tag=mine{iteration}"), &format!("mine{iteration}")))
     }),
-    ("invented nonces", |wire, turn| {
-        _ = ask("REGISTER", 5060, turn).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
+    ("invented nonces", |wire, iteration| {
+        _ = ask("REGISTER", 5060, iteration).signed(wire, ("pbx", "x", 1)).gets(wire, 401)
     }),
     ("a nonce that was also sent to him", |wire, _| {
         let plain = ask("REGISTER", 5060, 31);
@@ -51,7 +51,7 @@ fn a_forger_gets_a_unknown_source_a_soft_block_at_most_and_a_registered_phone_no
             if is_registered {
                 ask("REGISTER", 5060, 44).attempt(&mut wire, 200);
             }
-            (1_000..1_080).for_each(|turn| forgery(&mut wire, turn));
+            (1_000..1_080).for_each(|iteration| forgery(&mut wire, iteration));
             wire.idle(Duration::from_secs(10));
             let is_soft = |dropped: &(Scope, Sanction)| !is_registered && dropped.1 == Sanction::SoftBlock;
             assert!(dropped(&wire).iter().all(is_soft), "{name}, registered: {is_registered}");

@@ -147,13 +147,13 @@ fn a_truncated_capture_blames_no_source_for_missing_headers() {
     for snap_length in [96, 200, 300, 400, 500] {
         let mut wire = wire();
         wire.snap_length = snap_length;
-        for turn in 0..3 {
+        for iteration in 0..3 {
             for number in 0..30_u16 {
                 let phone = phone([203, 0, 113, 7], 20_000 + number, &format!("{}", 200 + number));
                 wire.try_to_register(&phone, PASSWORD, Registrar::Checks);
                 signed_call(&mut wire, &phone, &format!("00442079460{number:03}"), 404);
             }
-            wire.idle(Duration::from_secs(20 + turn));
+            wire.idle(Duration::from_secs(20 + iteration));
         }
         assert_eq!(wire.verdicts, [], "{snap_length}");
     }
@@ -245,10 +245,10 @@ fn a_system_that_checks_its_phones_is_no_scanner() {
 #[test]
 fn where_only_requests_are_seen_an_office_may_renew_each_half_minute_with_an_old_nonce_first() {
     let mut wire = wire();
-    for turn in 0..20 {
+    for iteration in 0..20 {
         for number in 0..40_u16 {
             let phone = phone([203, 0, 113, 7], 20_000 + number, &number.to_string());
-            for nonce in [turn, turn + 1] {
+            for nonce in [iteration, iteration + 1] {
                 let authorization = wire.authorize(&phone, PASSWORD, &format!("{nonce}-{number}"));
                 let signed = wire.register(&phone, Some(&authorization));
                 wire.send(phone.at, PBX, &signed);

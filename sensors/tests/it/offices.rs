@@ -28,15 +28,15 @@ fn office(size: u16) -> Wire {
 
 /// Lets something happen so many times, so many seconds apart.
 fn repeat(wire: &mut Wire, (times, seconds): (u16, u64), happen: impl Fn(&mut Wire, u16)) {
-    for turn in 0..times {
+    for iteration in 0..times {
         let next = wire.now.after(Duration::from_secs(seconds));
-        happen(wire, turn);
+        happen(wire, iteration);
         wire.idle(next.since(wire.now));
     }
 }
 
 fn guess(wire: &mut Wire, to: SocketAddrV4, guesses: u16) {
-    (0..guesses).for_each(|turn| Ask { to, ..ask("REGISTER", 10_000 + turn, 31) }.attempt(wire, 401));
+    (0..guesses).for_each(|iteration| Ask { to, ..ask("REGISTER", 10_000 + iteration, 31) }.attempt(wire, 401));
 }
 
 /// The phones that some verdict drops at their system.
@@ -107,7 +107,7 @@ const SCENES: [(&str, Scene); 11] = [
     ("others guess at another system", |wire, _| guess(wire, OTHER, 100)),
     ("others guess at this system beside dead lines at a phone", |wire, _| {
         repeat(wire, (5, 20), |wire, _| {
-            (0..100).for_each(|turn| ask("REGISTER", 10_000 + turn, 31 + turn % 10).attempt(wire, 401));
+            (0..100).for_each(|iteration| ask("REGISTER", 10_000 + iteration, 31 + iteration % 10).attempt(wire, 401));
             (0..8).for_each(|line| ask("REGISTER", 3_000, 5_000 + line).attempt(wire, 401));
         });
     }),
@@ -174,7 +174,7 @@ fn past_the_budget_a_phones_port_buys_no_guess_for_each_of_many_accounts() {
 #[test]
 fn past_the_budget_accounts_from_other_ports_are_no_forgotten_lines_of_a_phone() {
     let mut wire = office(1);
-    (0..50).for_each(|turn| ask("REGISTER", 10_000 + turn, 500 + turn % 20).attempt(&mut wire, 401));
+    (0..50).for_each(|iteration| ask("REGISTER", 10_000 + iteration, 500 + iteration % 20).attempt(&mut wire, 401));
     for account in [510, 511] {
         assert!(cut_off(&wire, 1).is_empty(), "{account}");
         ask("REGISTER", 3_000, account).attempt(&mut wire, 401);
@@ -185,7 +185,7 @@ fn past_the_budget_accounts_from_other_ports_are_no_forgotten_lines_of_a_phone()
 #[test]
 fn slow_guesses_from_new_ports_end_with_the_budget_of_an_hour() {
     let mut wire = office(1);
-    repeat(&mut wire, (170, 10), |wire, turn| ask("REGISTER", 10_000 + turn, 31).attempt(wire, 401));
+    repeat(&mut wire, (170, 10), |wire, iteration| ask("REGISTER", 10_000 + iteration, 31).attempt(wire, 401));
     let first = wire.verdicts.iter().find(|verdict| verdict.observed.scope == Scope::AroundPhones);
     assert_eq!(first.map(|verdict| verdict.observed.source_port - 10_000), Some(158));
 }

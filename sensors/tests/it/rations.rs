@@ -16,9 +16,9 @@ const RESET: u8 = 0x04;
 const NEVER: u16 = 1_000;
 
 /// The number of the turn after which something of the source is dropped.
-fn turns_until_drop(wire: &mut Wire, mut turn: impl FnMut(&mut Wire, u16)) -> u16 {
+fn turns_until_drop(wire: &mut Wire, mut iteration: impl FnMut(&mut Wire, u16)) -> u16 {
     let is_last = |number: &u16| {
-        turn(wire, *number);
+        iteration(wire, *number);
         !dropped(wire).is_empty()
     };
     (1..NEVER).find(is_last).unwrap_or(NEVER)
@@ -68,8 +68,8 @@ fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
 #[test]
 fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not() {
     let guesses = |method, accounts: u16, seconds| {
-        turns_until_drop(&mut line(), |wire, turn| {
-            ask(method, 5060, 100 + turn % accounts).attempt(wire, 401);
+        turns_until_drop(&mut line(), |wire, iteration| {
+            ask(method, 5060, 100 + iteration % accounts).attempt(wire, 401);
             wire.idle(Duration::from_secs(seconds));
         })
     };
@@ -95,8 +95,8 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
     start_gateway(&mut wire, 5060, (3, 1), Duration::from_millis(100));
     assert_spared(&mut wire, "the gateway");
     let guesses = |accounts: u16| {
-        turns_until_drop(&mut under_attack(), |wire, turn| {
-            ask("REGISTER", 5060, 100 + turn % accounts).attempt(wire, 401)
+        turns_until_drop(&mut under_attack(), |wire, iteration| {
+            ask("REGISTER", 5060, 100 + iteration % accounts).attempt(wire, 401)
         })
     };
     assert_eq!([1, NEVER].map(guesses), [2, 4]);
@@ -166,14 +166,14 @@ fn an_office_may_bring_its_old_nonces_at_once() {
 #[test]
 fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip() {
     let guesses = |millis| {
-        turns_until_drop(&mut line(), |wire, turn| {
-            with_old_nonce(wire, turn).gets(wire, 401);
+        turns_until_drop(&mut line(), |wire, iteration| {
+            with_old_nonce(wire, iteration).gets(wire, 401);
             wire.wait(Duration::from_millis(millis));
         })
     };
     assert_eq!([0, 50].map(guesses), [61, 30]);
-    let at_asterisk = turns_until_drop(&mut line(), |wire, turn| {
-        let guess = with_old_nonce(wire, turn);
+    let at_asterisk = turns_until_drop(&mut line(), |wire, iteration| {
+        let guess = with_old_nonce(wire, iteration);
         let number = wire.fresh();
         let challenge = format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
         guess.request(wire, number);
@@ -189,8 +189,8 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
         let borrowed = Ask { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
-        turns_until_drop(&mut wire, |wire, turn| {
-            ask("REGISTER", 3_000 + turn, 100 + turn).signed(wire, ("pbx", nonce, 1)).gets(wire, 401);
+        turns_until_drop(&mut wire, |wire, iteration| {
+            ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, ("pbx", nonce, 1)).gets(wire, 401);
         })
     };
     assert_eq!(guesses(true), 61);
@@ -287,8 +287,8 @@ fn a_guesser_among_browser_phones_has_twice_the_budget_unless_a_colleague_has_ju
             agents.iter_mut().for_each(|agent| agent.send(&mut wire, RESET | ACK, b""));
             wire.idle(Duration::from_secs(seconds));
         }
-        turns_until_drop(&mut wire, |wire, turn| {
-            Connection::open(wire, 10_000 + turn, 100 + turn % accounts).attempt(wire, status);
+        turns_until_drop(&mut wire, |wire, iteration| {
+            Connection::open(wire, 10_000 + iteration, 100 + iteration % accounts).attempt(wire, status);
             wire.idle(Duration::from_millis(millis));
         })
     };
@@ -318,14 +318,14 @@ fn a_success_at_the_refused_port_renews_the_ration() {
 
 #[test]
 fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
-    let try_again = |wire: &mut Wire, turn: u16| {
-        Connection::open(wire, 10_000 + turn, 880 + turn % 3).attempt(wire, 401);
+    let try_again = |wire: &mut Wire, iteration: u16| {
+        Connection::open(wire, 10_000 + iteration, 880 + iteration % 3).attempt(wire, 401);
         wire.idle(Duration::from_secs(4));
     };
     let mut wire = line();
-    (0..45).for_each(|turn| try_again(&mut wire, turn));
+    (0..45).for_each(|iteration| try_again(&mut wire, iteration));
     ask("REGISTER", 3_000, 100).attempt(&mut wire, 200);
-    (45..300).for_each(|turn| try_again(&mut wire, turn));
+    (45..300).for_each(|iteration| try_again(&mut wire, iteration));
     assert_eq!(dropped(&wire).iter().find(|(scope, _)| scope.port().is_none()), None);
     assert_eq!(turns_until_drop(&mut line(), try_again), 60, "no phone comes");
 }
@@ -333,9 +333,9 @@ fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
 #[test]
 fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     let calls = |accounts: u16, millis| {
-        turns_until_drop(&mut line(), |wire, turn| {
-            let called = format!("0900123{turn:04}");
-            Ask { called, ..ask("INVITE", 7_000, 31 + turn % accounts) }.attempt(wire, 403);
+        turns_until_drop(&mut line(), |wire, iteration| {
+            let called = format!("0900123{iteration:04}");
+            Ask { called, ..ask("INVITE", 7_000, 31 + iteration % accounts) }.attempt(wire, 403);
             wire.idle(Duration::from_millis(millis));
         })
     };
@@ -357,13 +357,13 @@ fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countr
         assert_spared(&mut wire, block);
     }
     let calls = |caller, status, called: fn(u16) -> String| {
-        turns_until_drop(&mut line(), |wire, turn| {
-            call(caller, called(turn)).gets(wire, status);
+        turns_until_drop(&mut line(), |wire, iteration| {
+            call(caller, called(iteration)).gets(wire, status);
             wire.wait(Duration::from_secs(1));
         })
     };
-    let in_one_country = |turn| format!("+44163296{turn:04}");
-    assert_eq!(calls("+14155550123", 404, |turn| format!("+{}1234567{turn:02}", 220 + turn)), 8);
+    let in_one_country = |iteration| format!("+44163296{iteration:04}");
+    assert_eq!(calls("+14155550123", 404, |iteration| format!("+{}1234567{iteration:02}", 220 + iteration)), 8);
     assert_eq!([calls("1001", 404, in_one_country), calls("+14155550123", 403, in_one_country)], [5, 5]);
     assert!(calls("+14155550123", 404, in_one_country) < 150);
 }
@@ -389,11 +389,11 @@ fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
 fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_rest() {
     let calls = |has_credentials: bool| {
         let mut wire = line();
-        for turn in 0..12 {
-            let plain = call("31", format!("0044163296{turn:04}"));
+        for iteration in 0..12 {
+            let plain = call("31", format!("0044163296{iteration:04}"));
             let signed = plain.challenged(&mut wire);
             let request = if has_credentials { signed } else { plain };
-            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + turn, ("", &request.headers));
+            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + iteration, ("", &request.headers));
             let mut first = ipv4(request.from, PBX, &[&text[..], &[b'a'; 1_500]].concat());
             first.truncate(1_500);
             first[2..4].copy_from_slice(&1_500_u16.to_be_bytes());
@@ -417,8 +417,8 @@ fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
     let registrations = |port, agent| {
         let mut wire = line();
         calling_itself("Deskphone 4.2", ask("REGISTER", 7_000, 44)).attempt(&mut wire, 200);
-        turns_until_drop(&mut wire, |wire, turn| {
-            calling_itself(agent, ask("REGISTER", port, 500 + turn)).gets(wire, 404);
+        turns_until_drop(&mut wire, |wire, iteration| {
+            calling_itself(agent, ask("REGISTER", port, 500 + iteration)).gets(wire, 404);
             wire.wait(Duration::from_millis(200));
         })
     };

@@ -68,9 +68,9 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
         let at = u64::from(number);
         flood.forged(number, &mut outcome)?;
         // The attackers' guesses are spread evenly over the four seconds.
-        let turn = at % PAUSE * u64::from(ATTACKERS);
-        if turn % PAUSE < u64::from(ATTACKERS) {
-            let attacker = u32::try_from(turn / PAUSE)?;
+        let iteration = at % PAUSE * u64::from(ATTACKERS);
+        if iteration % PAUSE < u64::from(ATTACKERS) {
+            let attacker = u32::try_from(iteration / PAUSE)?;
             flood.guess(attacker, at / PAUSE, at, &mut outcome)?;
         }
     }

@@ -94,12 +94,12 @@ fn measure(
 fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let mut engine = Engine::new(Policy::default(), SECRET);
     let mut findings = Vec::new();
-    let turns = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
+    let iterations = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
     let started = processor_time()?;
-    for turn in 0..turns {
+    for iteration in 0..iterations {
         let source = bytes.get_mut(SOURCE).context("the frame has no source")?;
-        source.copy_from_slice(&(FIRST_SOURCE.to_bits() + turn).to_be_bytes());
-        let number = u64::from(turn);
+        source.copy_from_slice(&(FIRST_SOURCE.to_bits() + iteration).to_be_bytes());
+        let number = u64::from(iteration);
         let frame = Frame {
             at: Timestamp::from_nanos(number),
             link: LinkType::Ethernet,
@@ -111,5 +111,5 @@ fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
         findings.clear();
     }
     let spent = processor_time()?.saturating_sub(started);
-    Ok(spent.as_secs_f64() * 1e9 / f64::from(turns))
+    Ok(spent.as_secs_f64() * 1e9 / f64::from(iterations))
 }

@@ -129,7 +129,7 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
     let note = note();
     let mut connection = Connection { stream: client.open(source(client, number)).await?, read: Vec::new() };
     let text =
-        |turn| request(number, turn, load.events, &note).map(|(path, body)| client.text("POST", path, &body));
+        |iteration| request(number, iteration, load.events, &note).map(|(path, body)| client.text("POST", path, &body));
     let requests: Vec<String> = (0..ADDRESSES / load.events).map(text).collect::<Result<_, _>>()?;
     let mut seen = Seen::default();
     for request in requests.iter().cycle() {
@@ -151,10 +151,10 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
 
 /// Path and body of a connection's next request. Made before the measurement, whose
 /// processors it shares.
-fn request(number: u16, turn: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
+fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
     let block = |place: u16| {
         let [high, low] = number.to_be_bytes();
-        let [_, last] = (turn * events + place).to_be_bytes();
+        let [_, last] = (iteration * events + place).to_be_bytes();
         let address = Ipv4Addr::new(20, high, low, last).to_string();
         PostBlock { address, seconds: Some(BLOCK_SECONDS), note: note.to_owned(), confirm: false }
     };

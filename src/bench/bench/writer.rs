@@ -33,12 +33,12 @@ const EVENT: usize = 256;
 const PRODUCERS: [usize; 2] = [1, 64];
 
 /// Turns of each lane per round, so that a short disturbance affects all lanes.
-const TURNS: u32 = 8;
+const SLICES: u32 = 8;
 
 /// A measured writer that runs in turns.
 trait Lane {
     /// Runs for this time.
-    fn turn(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()>;
+    fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()>;
 }
 
 /// The result of a round's turns.
@@ -65,9 +65,9 @@ pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Resul
     let mut measured: Vec<Vec<Measured>> = Vec::new();
     for _ in 0..rounds {
         let mut round: Vec<Measured> = lanes.iter().map(|_| Measured::default()).collect();
-        for _ in 0..TURNS {
+        for _ in 0..SLICES {
             for (lane, measured) in lanes.iter_mut().zip(&mut round) {
-                lane.turn(span / TURNS, measured)?;
+                lane.run_slice(span / SLICES, measured)?;
             }
         }
         measured.push(round);
@@ -160,7 +160,7 @@ impl RawFile {
 }
 
 impl Lane for RawFile {
-    fn turn(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
+    fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
         let block = [0x5a; BLOCK];
         let started = Instant::now();
         while started.elapsed() < span {
@@ -198,7 +198,7 @@ impl Producers {
 }
 
 impl Lane for Producers {
-    fn turn(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
+    fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
         let mut under_way = VecDeque::with_capacity(self.producers);
         let started = Instant::now();
         loop {

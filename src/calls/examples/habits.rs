@@ -40,8 +40,8 @@ impl System {
     }
 
     fn telephone(&mut self, second: u64, now: Timestamp) {
-        let turn = second / 300;
-        let number = format!("{}{turn:04}", if turn.is_multiple_of(3) { "0090532555" } else { "040555" });
+        let iteration = second / 300;
+        let number = format!("{}{iteration:04}", if iteration.is_multiple_of(3) { "0090532555" } else { "040555" });
         match second % 300 {
             0 => self.exchange("INVITE", &number, now),
             120 => self.exchange("BYE", &number, now),

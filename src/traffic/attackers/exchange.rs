@@ -30,7 +30,7 @@ pub(super) struct Exchange {
     options: AttackOptions,
     stop: Stop,
     started: Instant,
-    turn: Instant,
+    next_send: Instant,
     last_heard: Instant,
     open: BTreeSet<String>,
     order: VecDeque<String>,
@@ -58,7 +58,7 @@ impl Exchange {
             options: options.clone(),
             stop: stop.clone(),
             started: now,
-            turn: now,
+            next_send: now,
             last_heard: now,
             open: BTreeSet::new(),
             order: VecDeque::new(),
@@ -89,7 +89,7 @@ impl Exchange {
     /// Sends one request; then it is the next one's turn a pace later.
     pub(super) fn send(&mut self, attempt: Attempt, target: SocketAddr) {
         self.sent += 1;
-        self.turn = (self.turn + self.options.pace).max(Instant::now());
+        self.next_send = (self.next_send + self.options.pace).max(Instant::now());
         self.open.insert(attempt.branch.clone());
         self.order.push_back(attempt.branch);
         if OPEN_REQUESTS < self.order.len()
@@ -107,8 +107,8 @@ impl Exchange {
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<(), AttackError> {
         loop {
-            self.receive_one(self.turn, &mut receive)?;
-            if self.stop.ended() || self.turn <= Instant::now() {
+            self.receive_one(self.next_send, &mut receive)?;
+            if self.stop.ended() || self.next_send <= Instant::now() {
                 return Ok(());
             }
         }

@@ -57,7 +57,7 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
     let source = socket.local_addr().map_err(|error| ProberError::Bind(options.source, error))?;
     let mut sent: Vec<SentTimes> =
         options.targets.iter().map(|target| SentTimes::new(options.run, *target)).collect();
-    let mut turn = Instant::now();
+    let mut next_send = Instant::now();
     for number in (0..options.numbers.min(NUMBERS)).map(ProbeNumber) {
         // One number follows the stop, and so meets every block that the caller has waited for.
         let is_last = stop.ended();
@@ -70,19 +70,19 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
         if is_last {
             break;
         }
-        turn = wait_for_turn(turn + options.pace);
+        next_send = wait_until(next_send + options.pace);
     }
     Ok(sent)
 }
 
-fn wait_for_turn(turn: Instant) -> Instant {
+fn wait_until(next_send: Instant) -> Instant {
     let now = Instant::now();
-    match turn.checked_duration_since(now) {
+    match next_send.checked_duration_since(now) {
         Some(early) => {
             thread::sleep(early);
-            turn
+            next_send
         }
-        None if now.duration_since(turn) < CATCH_UP => turn,
+        None if now.duration_since(next_send) < CATCH_UP => next_send,
         None => now,
     }
 }

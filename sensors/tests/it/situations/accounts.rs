@@ -58,12 +58,12 @@ pub(super) const SITUATIONS: [Situation; 4] = [
 
 fn owners_of_tried_accounts(wire: &mut Wire) {
     let guest = phone(IN_A_HOTEL, 50_200, "100");
-    for (turn, unknown_source) in UNKNOWN_SOURCES.into_iter().enumerate() {
+    for (iteration, unknown_source) in UNKNOWN_SOURCES.into_iter().enumerate() {
         for user in ["100", "1000", "admin"] {
             guess(wire, unknown_source, user);
             rest(wire, 20);
         }
-        match turn {
+        match iteration {
             48 => {
                 for _guess in 0..20 {
                     guess(wire, STUBBORN, "admin");

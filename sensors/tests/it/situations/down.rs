@@ -53,10 +53,10 @@ fn system_restarts(wire: &mut Wire) {
     for second in 0..90 {
         for phones in [&hotel, &shop] {
             let due = phones.iter().enumerate().filter(|(number, _)| number % 15 == second % 15);
-            for (turn, (_, phone)) in due.enumerate() {
+            for (iteration, (_, phone)) in due.enumerate() {
                 let plain = wire.register(phone, None);
                 // Linux reports a closed port to the same address only once a second.
-                if turn == 0 {
+                if iteration == 0 {
                     send_undelivered(wire, (phone.at, PBX), &plain, (SYSTEM, Unreachable::Port));
                 } else {
                     wire.send(phone.at, PBX, &plain);

@@ -98,10 +98,10 @@ fn forged_subscriptions(wire: &mut Wire) {
     sign_in(wire, &homes);
     rest(wire, 300);
     let names: Vec<SocketAddrV4> = (0..180).map(forged).chain(homes.iter().map(|phone| phone.at)).collect();
-    for turn in 0..25 {
+    for iteration in 0..25 {
         for name in &names {
-            let owner = phone(name.ip().octets(), name.port(), &(100 + turn).to_string());
-            let made_up = wire.authorize(&owner, "x", &format!("made-up-{turn}"));
+            let owner = phone(name.ip().octets(), name.port(), &(100 + iteration).to_string());
+            let made_up = wire.authorize(&owner, "x", &format!("made-up-{iteration}"));
             let number = wire.fresh();
             let subscribe = request("SUBSCRIBE", *name, (PBX, &owner.user), number)
                 .header("To", format!("<sip:{}@{}>", owner.user, PBX.ip()))
@@ -118,16 +118,16 @@ fn forged_subscriptions(wire: &mut Wire) {
 fn unrequested_dns_answers(wire: &mut Wire) {
     let at = |address: Address, port| SocketAddrV4::new(address.into(), port);
     let resolver = at(RESOLVER, 53);
-    for turn in 0..3_000_u16 {
-        if turn % 100 == 0 {
-            let asks = at(SYSTEM, 40_000 + turn);
-            wire.send(asks, resolver, &name_question(turn));
-            wire.send(resolver, asks, &name_answer(turn, 1));
+    for iteration in 0..3_000_u16 {
+        if iteration % 100 == 0 {
+            let asks = at(SYSTEM, 40_000 + iteration);
+            wire.send(asks, resolver, &name_question(iteration));
+            wire.send(resolver, asks, &name_answer(iteration, 1));
         }
-        let server = at([203, 0, 113, 60 + u8::try_from(turn % 60).unwrap()], 53);
-        let port = if turn % 2 == 0 { 5060 } else { 40_000 + turn };
-        wire.send(server, at(SYSTEM, port), &name_answer(turn, 6));
-        if turn % 10 == 9 {
+        let server = at([203, 0, 113, 60 + u8::try_from(iteration % 60).unwrap()], 53);
+        let port = if iteration % 2 == 0 { 5060 } else { 40_000 + iteration };
+        wire.send(server, at(SYSTEM, port), &name_answer(iteration, 6));
+        if iteration % 10 == 9 {
             wire.idle(Duration::from_millis(100));
         }
     }
@@ -136,10 +136,10 @@ fn unrequested_dns_answers(wire: &mut Wire) {
 fn name_server_is_misused(wire: &mut Wire) {
     let server = SocketAddrV4::new(GUEST.into(), 53);
     let shop = SocketAddrV4::new(SHOP.into(), 443);
-    for turn in 0..6_000_u16 {
-        wire.send(shop, server, &name_question(turn));
-        wire.send(server, shop, &name_answer(turn, 6));
-        if turn % 10 == 9 {
+    for iteration in 0..6_000_u16 {
+        wire.send(shop, server, &name_question(iteration));
+        wire.send(server, shop, &name_answer(iteration, 6));
+        if iteration % 10 == 9 {
             wire.idle(Duration::from_millis(100));
         }
     }

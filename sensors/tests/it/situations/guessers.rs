@@ -153,19 +153,19 @@ fn invented_credentials(wire: &mut Wire) {
 fn sixty_names(wire: &mut Wire) {
     let first = ["anna", "jan", "piotr", "maria", "ewa", "adam"];
     let last = ["nowak", "lis", "zajac", "wrona", "sikora", "dudek", "bocian", "kania", "sowa", "jelen"];
-    for turn in 0..480 {
-        let name = format!("{}.{}", first[turn % 6], last[turn / 6 % 10]);
-        let port = 30_000 + u16::try_from(turn % 60).unwrap();
-        register_at(wire, &phone(READER, port, &name), PBX, &format!("Summer{turn}"));
+    for iteration in 0..480 {
+        let name = format!("{}.{}", first[iteration % 6], last[iteration / 6 % 10]);
+        let port = 30_000 + u16::try_from(iteration % 60).unwrap();
+        register_at(wire, &phone(READER, port, &name), PBX, &format!("Summer{iteration}"));
         rest(wire, 15);
     }
 }
 
 fn five_systems(wire: &mut Wire) {
-    for turn in 0..600_u64 {
-        let system = SYSTEMS[usize::try_from(turn % 5).unwrap()];
-        let account = phone(TRAVELLER, 5060, &(100 + turn).to_string());
-        register_at(wire, &account, sip_at(system), &format!("secret{turn}"));
+    for iteration in 0..600_u64 {
+        let system = SYSTEMS[usize::try_from(iteration % 5).unwrap()];
+        let account = phone(TRAVELLER, 5060, &(100 + iteration).to_string());
+        register_at(wire, &account, sip_at(system), &format!("secret{iteration}"));
         rest(wire, 12);
     }
 }

@@ -64,9 +64,9 @@ fn rented_network(wire: &mut Wire) {
         sign_in(wire, &workers);
         rest(wire, 600);
     }
-    for (turn, worker) in workers.iter().enumerate() {
+    for (iteration, worker) in workers.iter().enumerate() {
         for (number, address) in RENTED.into_iter().enumerate() {
-            guess(wire, address, &(100 + (turn * 50 + number) % 80).to_string());
+            guess(wire, address, &(100 + (iteration * 50 + number) % 80).to_string());
             rest(wire, 24);
         }
         for password in ["rigth", "Right", PASSWORD] {
