@@ -71,7 +71,7 @@ impl ObservationNumber {
 
 /// A request with an unknown outcome.
 #[derive(Debug, Clone)]
-pub(crate) struct Wish {
+pub(crate) struct Submission {
     pub(crate) number: WishNumber,
     pub(crate) id: CommandId,
     pub(crate) by: Actor,
@@ -85,34 +85,34 @@ pub(crate) struct Workload {
     planted: Planted,
     hosts: Vec<HostId>,
     /// Maximum time between two requests.
-    wish_gap: Duration,
+    submission_gap: Duration,
     /// Maximum time between two observations of a host.
     sense_gap: Duration,
     /// Maximum number of deltas in a report of strikes.
     deltas: u64,
-    wishes: u64,
+    submissions: u64,
     /// Requests to change settings.
     changes: usize,
     observations: u64,
     tickets: u64,
     /// Requests that wait for an answer.
-    asked: BTreeMap<Ticket, (HostId, Life, Wish)>,
+    asked: BTreeMap<Ticket, (HostId, Life, Submission)>,
     /// Requests that will be repeated.
     to_ask_again: u64,
 }
 
 impl Workload {
     pub(crate) fn new(mut prng: Prng, planted: Planted, (hosts, deltas): (&'static [HostId], u64)) -> Self {
-        let wish_gap = prng.between(Duration::from_millis(100), Duration::from_millis(1_500));
+        let submission_gap = prng.between(Duration::from_millis(100), Duration::from_millis(1_500));
         let sense_gap = prng.between(Duration::from_millis(50), Duration::from_millis(1_500));
         Self {
             prng,
             planted,
             hosts: hosts.to_vec(),
-            wish_gap,
+            submission_gap,
             sense_gap,
             deltas,
-            wishes: 0,
+            submissions: 0,
             changes: 0,
             observations: 0,
             tickets: 0,
@@ -121,8 +121,8 @@ impl Workload {
         }
     }
 
-    pub(crate) fn wish_gap(&mut self) -> Duration {
-        self.prng.between(Duration::ZERO, self.wish_gap)
+    pub(crate) fn submission_gap(&mut self) -> Duration {
+        self.prng.between(Duration::ZERO, self.submission_gap)
     }
 
     pub(crate) fn sense_gap(&mut self) -> Duration {
@@ -145,12 +145,12 @@ impl Workload {
     }
 
     /// Requests with an unknown outcome.
-    pub(crate) fn open_wishes(&self) -> u64 {
+    pub(crate) fn open_submissions(&self) -> u64 {
         self.asked.len() as u64 + self.to_ask_again
     }
 
     /// A new request of a user who has just read this version of the settings.
-    pub(crate) fn wish(&mut self, made: Duration, expected_version: u64) -> Wish {
+    pub(crate) fn submission(&mut self, made: Duration, expected_version: u64) -> Submission {
         let (number, by) = self.number();
         let source = self.source();
         let seconds = 1 + self.prng.below(MOST_BLOCK_SECONDS);
@@ -170,7 +170,7 @@ impl Workload {
                 Self::change_list(list, IpNet::from(source), seconds)
             }
         };
-        Wish { number, id: CommandId::new(self.prng.bytes()), by, body, made }
+        Submission { number, id: CommandId::new(self.prng.bytes()), by, body, made }
     }
 
     /// Usually adds to the list, for a limited time or, on the denylist, permanently. Sometimes
@@ -185,15 +185,15 @@ impl Workload {
     }
 
     /// A request of the administrator.
-    pub(crate) fn administer(&mut self, made: Duration, body: CommandBody) -> Wish {
+    pub(crate) fn administer(&mut self, made: Duration, body: CommandBody) -> Submission {
         let (number, by) = self.number();
-        Wish { number, id: CommandId::new(self.prng.bytes()), by, body, made }
+        Submission { number, id: CommandId::new(self.prng.bytes()), by, body, made }
     }
 
     fn number(&mut self) -> (WishNumber, Actor) {
-        self.wishes += 1;
-        let name = format!("wish-{}", self.wishes);
-        (WishNumber(self.wishes), Actor::Administrator(Text::new(name.as_bytes())))
+        self.submissions += 1;
+        let name = format!("wish-{}", self.submissions);
+        (WishNumber(self.submissions), Actor::Administrator(Text::new(name.as_bytes())))
     }
 
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
@@ -216,9 +216,9 @@ impl Workload {
     }
 
     /// Sends a request to a host. The answer has the returned ticket.
-    pub(crate) fn ask(&mut self, host: HostId, life: Life, wish: Wish) -> Ticket {
+    pub(crate) fn ask(&mut self, host: HostId, life: Life, submission: Submission) -> Ticket {
         let ticket = self.fresh_ticket();
-        self.asked.insert(ticket, (host, life, wish));
+        self.asked.insert(ticket, (host, life, submission));
         ticket
     }
 
@@ -228,16 +228,16 @@ impl Workload {
     }
 
     /// The request for an answer.
-    pub(crate) fn answered(&mut self, ticket: Ticket) -> Option<Wish> {
-        self.asked.remove(&ticket).map(|(_, _, wish)| wish)
+    pub(crate) fn answered(&mut self, ticket: Ticket) -> Option<Submission> {
+        self.asked.remove(&ticket).map(|(_, _, submission)| submission)
     }
 
     /// Notes that the request will be repeated.
-    pub(crate) fn put_off(&mut self, wish: Wish) -> Wish {
+    pub(crate) fn put_off(&mut self, submission: Submission) -> Submission {
         self.to_ask_again += 1;
         match self.planted {
-            Planted::NewIdOnRetry => Wish { id: CommandId::new(self.prng.bytes()), ..wish },
-            Planted::Nothing | Planted::AckBeforeSync | Planted::ReuseObservationNumbers => wish,
+            Planted::NewIdOnRetry => Submission { id: CommandId::new(self.prng.bytes()), ..submission },
+            Planted::Nothing | Planted::AckBeforeSync | Planted::ReuseObservationNumbers => submission,
         }
     }
 
@@ -247,7 +247,7 @@ impl Workload {
     }
 
     /// A process ended, so its clients lose their connections. Returns their requests.
-    pub(crate) fn hung_up(&mut self, host: HostId, life: Life) -> Vec<Wish> {
+    pub(crate) fn hung_up(&mut self, host: HostId, life: Life) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
             .asked
             .iter()

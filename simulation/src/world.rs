@@ -29,7 +29,7 @@ use crate::planted::Planted;
 use crate::prng::Prng;
 use crate::servers::{Site, Work};
 use crate::trace::Trace;
-use crate::workload::{Wish, Workload};
+use crate::workload::{Submission, Workload};
 
 pub use self::damage::is_panic_caught;
 use self::members::{Administrator, Errand};
@@ -200,9 +200,9 @@ enum Event {
     /// A paused process continues.
     GoesOn(HostId),
     /// A user sends a request.
-    Wish,
+    Submission,
     /// A user repeats a request.
-    AskAgain(Wish),
+    AskAgain(Submission),
     /// A user wants a linearizable read.
     Read,
     /// A sensor reports something.
@@ -332,11 +332,11 @@ impl World {
             Event::Fault => return self.fault(),
             Event::Restart(host) => return self.restart(host),
             Event::GoesOn(host) => self.go_on(host),
-            Event::Wish => self.somebody_wishes(),
-            Event::Read => self.somebody_reads(),
-            Event::AskAgain(wish) => {
+            Event::Submission => self.submit_random_command(),
+            Event::Read => self.start_random_read(),
+            Event::AskAgain(submission) => {
                 self.workload.taken_up();
-                self.ask(wish);
+                self.ask(submission);
             }
             Event::Sense(host) => self.sense(host),
             Event::Errand(errand) => self.run(errand),
@@ -388,17 +388,17 @@ impl World {
         }
     }
 
-    fn somebody_wishes(&mut self) {
+    fn submit_random_command(&mut self) {
         let seen = self.prng.pick(&self.members).and_then(|id| self.hosts.get(id)).and_then(Host::node);
         let version = seen.map_or(0, |node| node.model().settings().version);
-        let wish = self.workload.wish(self.now, version);
-        self.ask(wish);
-        let gap = self.workload.wish_gap();
-        self.schedule(gap, Event::Wish);
+        let submission = self.workload.submission(self.now, version);
+        self.ask(submission);
+        let gap = self.workload.submission_gap();
+        self.schedule(gap, Event::Submission);
     }
 
-    fn somebody_reads(&mut self) {
-        let gap = self.workload.wish_gap();
+    fn start_random_read(&mut self) {
+        let gap = self.workload.submission_gap();
         self.schedule(gap, Event::Read);
         let Some(id) = self.workload.choose_host() else { return };
         if self.hosts.get(&id).is_some_and(Host::is_up) {
@@ -408,22 +408,22 @@ impl World {
         }
     }
 
-    fn ask(&mut self, wish: Wish) {
-        let asked = self.host_for(&wish);
+    fn ask(&mut self, submission: Submission) {
+        let asked = self.host_for(&submission);
         let up = asked.and_then(|id| Some((id, self.hosts.get(&id).filter(|host| host.is_up())?.life())));
-        let Some((id, life)) = up else { return self.ask_again(wish) };
-        self.checks.asked(&wish);
-        let (number, command, by, body) = (wish.number, wish.id, wish.by.clone(), wish.body.clone());
+        let Some((id, life)) = up else { return self.ask_again(submission) };
+        self.checks.asked(&submission);
+        let (number, command, by, body) = (submission.number, submission.id, submission.by.clone(), submission.body.clone());
         self.trace.line(self.now, format_args!("host {id}: asked {number:?} {command}"));
-        let ticket = self.workload.ask(id, life, wish);
+        let ticket = self.workload.ask(id, life, submission);
         self.offer(id, Input::Submit { ticket, id: command, by: by.into(), body });
     }
 
-    fn ask_again(&mut self, wish: Wish) {
+    fn ask_again(&mut self, submission: Submission) {
         self.figures.asked_again += 1;
-        let wish = self.workload.put_off(wish);
+        let submission = self.workload.put_off(submission);
         let gap = self.workload.ask_again_gap();
-        self.schedule(gap, Event::AskAgain(wish));
+        self.schedule(gap, Event::AskAgain(submission));
     }
 
     fn sense(&mut self, id: HostId) {
@@ -504,8 +504,8 @@ impl World {
         self.reads.retain(|_, (host, _)| *host != id);
         self.figures.crashes += 1;
         self.trace.line(self.now, format_args!("host {id}: ends, {end:?}"));
-        for wish in self.workload.hung_up(id, life) {
-            self.ask_again(wish);
+        for submission in self.workload.hung_up(id, life) {
+            self.ask_again(submission);
         }
         self.schedule(down, Event::Restart(id));
     }
@@ -546,7 +546,7 @@ impl World {
         let is_over = |event: &Event| {
             matches!(
                 event,
-                Event::Fault | Event::Wish | Event::Read | Event::Sense(_) | Event::Errand(Errand::Join)
+                Event::Fault | Event::Submission | Event::Read | Event::Sense(_) | Event::Errand(Errand::Join)
             )
         };
         self.queue.retain(|_, event| !is_over(event));

@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 /// What a request says beside the file.
-struct Wish {
+struct InstallOptions {
     key: Option<String>,
     force: bool,
 }
@@ -40,7 +40,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let PutLicense { file, key, force } = call.json().await?;
     let key = key.as_deref().map(checked_key).transpose()?;
     let file = LicenseFile::read(file.as_bytes()).map_err(Rejection::from)?;
-    apply(call, file, Wish { key, force }).await
+    apply(call, file, InstallOptions { key, force }).await
 }
 
 /// Downloads it from the licence server of the host's configuration.
@@ -60,7 +60,7 @@ async fn fetch(mut call: Call) -> Result<Response, ApiError> {
     let file = LicenseFile::read(&bytes).map_err(|why| {
         ApiError::new(Code::LicenseNotFetched, format!("the licence server's answer is {why}"))
     })?;
-    apply(call, file, Wish { key: Some(key), force }).await
+    apply(call, file, InstallOptions { key: Some(key), force }).await
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
@@ -68,7 +68,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(command(removed)).await?)
 }
 
-async fn apply(call: Call, file: LicenseFile, Wish { key, force }: Wish) -> Result<Response, ApiError> {
+async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: InstallOptions) -> Result<Response, ApiError> {
     let terms = file.verify().map_err(Rejection::from)?;
     if let Some(wanted) = key.filter(|key| *key != terms.key) {
         return Err(Rejection::from(LicenseRefused::OtherKey { wanted, found: terms.key }).into());

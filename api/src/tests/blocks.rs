@@ -91,13 +91,13 @@ async fn blocked_addresses_are_counted_by_country() {
 async fn several_addresses_are_unblocked_in_one_entry() {
     let host = host_with_blocks();
     let client = host.local().with("idempotency-key", "several");
-    let wish = json!({ "addresses": ["192.0.2.1", "192.0.2.77", "::ffff:203.0.113.9", "198.51.100.0/24"] });
-    let answer = client.post("/api/v1/blocks/remove", &wish).await;
+    let request_body = json!({ "addresses": ["192.0.2.1", "192.0.2.77", "::ffff:203.0.113.9", "198.51.100.0/24"] });
+    let answer = client.post("/api/v1/blocks/remove", &request_body).await;
     let expected = json!({ "log_index": host.world.applied().get(), "missing": ["192.0.2.77"] });
     assert_eq!((answer.status, answer.json()), (StatusCode::OK, expected.clone()));
     assert_eq!(shown(&client.get("/api/v1/blocks").await.json(), "address"), ["192.0.2.2"]);
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
-    assert_eq!(client.post("/api/v1/blocks/remove", &wish).await.json(), expected, "a repeated request");
+    assert_eq!(client.post("/api/v1/blocks/remove", &request_body).await.json(), expected, "a repeated request");
 
     let client = host.local();
     let gone = json!({ "addresses": ["192.0.2.77"] });

@@ -131,11 +131,11 @@ async fn only_the_privilege_for_mail_moves_the_links() {
 #[tokio::test]
 async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
     let host = Host::with_partitions().await;
-    let wish = |each_attack| json!({ "each_attack": each_attack, "daily_summary": false });
-    put(&host.user("ana@a.net", "viewer", &[]).await, "/me/notifications", &wish(true)).await.ok();
-    put(&host.user("ben@a.net", "viewer", &[]).await, "/me/notifications", &wish(false)).await.ok();
+    let request_body = |each_attack| json!({ "each_attack": each_attack, "daily_summary": false });
+    put(&host.user("ana@a.net", "viewer", &[]).await, "/me/notifications", &request_body(true)).await.ok();
+    put(&host.user("ben@a.net", "viewer", &[]).await, "/me/notifications", &request_body(false)).await.ok();
     let tenant = host.user("cy@a.net", "partition-admin", &["bank"]).await;
-    put(&tenant, "/me/notifications", &wish(true)).await.ok();
+    put(&tenant, "/me/notifications", &request_body(true)).await.ok();
     set_up(&host.local()).await;
     put(&host.local(), "/notifications", &json!({ "recipients": ["noc@a.net", "ben@a.net"] })).await.ok();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);

@@ -46,12 +46,12 @@ async fn closing_a_port_names_the_users_that_lose_it_and_no_others() {
     let host = host().await;
     let local = host.local();
     local.patch(PORTS, &json!({ "close": ["3306"] })).await.ok();
-    let wish = json!({ "open": ["22"], "from": ["198.51.100.0/24"], "others": "closed" });
-    let refused = local.patch(PORTS, &wish).await;
+    let request_body = json!({ "open": ["22"], "from": ["198.51.100.0/24"], "others": "closed" });
+    let refused = local.patch(PORTS, &request_body).await;
     assert_eq!(refused.code(), "would_harm");
     assert_eq!(refused.json()["harm"], "that would shut out users of bank1 at 443/tcp (used by 203.0.113.9)");
     assert_eq!(local.get(PORTS).await.ok()["others"], "open");
-    local.patch(&format!("{PORTS}?confirm=true"), &wish).await.ok();
+    local.patch(&format!("{PORTS}?confirm=true"), &request_body).await.ok();
     assert_eq!(local.get(PORTS).await.ok()["others"], "closed");
     // Who is shut out already is not named again.
     local.patch(PORTS, &json!({ "close": ["443"] })).await.ok();
@@ -61,13 +61,13 @@ async fn closing_a_port_names_the_users_that_lose_it_and_no_others() {
 async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
     let host = host().await;
     let local = host.local();
-    let wish = json!({ "open": ["443"], "from": ["phones"] });
-    assert_eq!(local.patch(PORTS, &wish).await.code(), "would_harm");
+    let request_body = json!({ "open": ["443"], "from": ["phones"] });
+    assert_eq!(local.patch(PORTS, &request_body).await.code(), "would_harm");
     let system = local.get("/api/v1/vps/bank1").await.ok()["address"].as_str().unwrap().parse().unwrap();
     let source = [203, 0, 113, 9].into();
     let pair = Standing { source, system, accounts: 1, shared_port: None, is_trunk: false };
     host.world.observe(CommandBody::Observe(StandingSeen { pairs: vec![pair] }.into()));
-    local.patch(PORTS, &wish).await.ok();
+    local.patch(PORTS, &request_body).await.ok();
 }
 
 #[tokio::test]

@@ -113,7 +113,7 @@ fn a_note() -> impl Strategy<Value = CommandBody> {
     })
 }
 
-fn a_wish() -> impl Strategy<Value = CommandBody> {
+fn any_command_body() -> impl Strategy<Value = CommandBody> {
     let seconds = || prop::option::of(prop::sample::select(vec![0, 1, 60, 5_000, u64::MAX]));
     let expiry = prop_oneof![
         2 => Just(Expiry::Never),
@@ -164,7 +164,7 @@ fn a_step() -> impl Strategy<Value = Step> {
     let report = (an_address(), 0..12_u32, 0..25_u32);
     prop_oneof![
         2 => prop::sample::select(vec![1, 30, 300, 5_000, 100_000, 2_700_000]).prop_map(Step::Pass),
-        3 => a_wish().prop_map(Step::Submit),
+        3 => any_command_body().prop_map(Step::Submit),
         3 => (1..4_u64, an_attack()).prop_map(|(host, body)| Step::Observe(host, body)),
         1 => (1..4_u64, a_note()).prop_map(|(host, body)| Step::Observe(host, body)),
         2 => (1..4_u64, report).prop_map(|(host, (source, proven, unproven))| {

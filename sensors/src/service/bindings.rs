@@ -24,12 +24,12 @@ pub(super) fn name(bytes: &[u8]) -> Text {
 
 /// What a REGISTER asks for.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Wish {
+pub(super) struct RequestedBinding {
     contact: Id,
     seconds: Option<u32>,
 }
 
-impl Wish {
+impl RequestedBinding {
     /// `None`: the request only asks which contacts there are.
     pub(super) fn of(request: &Message<'_>) -> Option<Self> {
         let contact = request.contact()?;
@@ -65,7 +65,7 @@ impl Wish {
 /// A phone's REGISTER that waits for its response. It allocates nothing, since floods make many.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request {
-    wish: Wish,
+    requested: RequestedBinding,
     pub(super) source: SocketAddr,
     /// The MAC address that sent it.
     pub(super) sender: u64,
@@ -76,18 +76,18 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn of(request: &Message<'_>, source: SocketAddr, sender: u64) -> Option<Self> {
-        let (wish, mut user_agent) = (Wish::of(request)?, [0; MAX_NAME]);
+        let (requested, mut user_agent) = (RequestedBinding::of(request)?, [0; MAX_NAME]);
         let named = request.user_agents.first().unwrap_or_default();
         user_agent.iter_mut().zip(named).for_each(|(place, byte)| *place = *byte);
         let (has_credentials, user_agent_length) = (request.has_credentials(), named.len().min(MAX_NAME));
-        Some(Self { wish, source, sender, has_credentials, user_agent, user_agent_length })
+        Some(Self { requested, source, sender, has_credentials, user_agent, user_agent_length })
     }
 
     /// What follows from a successful response. `connection` is the system's port, if it has one.
     pub(super) fn accepted(&self, response: &Message<'_>, connection: Option<u16>) -> Option<Registration> {
-        let (record, listed) = (response.to()?.parts(), self.wish.listed(response));
-        let (contact, seconds) = self.wish.granted(response, self.source);
-        let granted = (!self.wish.is_removal() && seconds != 0).then(|| Grant {
+        let (record, listed) = (response.to()?.parts(), self.requested.listed(response));
+        let (contact, seconds) = self.requested.granted(response, self.source);
+        let granted = (!self.requested.is_removal() && seconds != 0).then(|| Grant {
             contact,
             account: name(record.user),
             address: self.source,

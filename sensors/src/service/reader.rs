@@ -13,7 +13,7 @@ use sip::{HeaderName, Message, StartLine, Uri};
 
 pub(crate) use super::activity::Sent;
 use super::activity::{Activity, CallStep, Fact, TrunkStep};
-use super::bindings::{self, Request, Wish};
+use super::bindings::{self, Request, RequestedBinding};
 use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
@@ -60,7 +60,7 @@ pub(crate) struct Passage<'m, 'b> {
 /// A request of the system itself.
 #[derive(Clone, Copy)]
 enum Own {
-    Register(Id, Wish),
+    Register(Id, RequestedBinding),
     Call,
     InDialog,
     Answered,
@@ -249,8 +249,8 @@ impl Reader {
             b"INVITE" if !is_in_dialog(message) => Own::Call,
             b"INVITE" | b"UPDATE" => Own::InDialog,
             b"REGISTER" if !is_relayed(message) => {
-                let (Some(wish), Some(to)) = (Wish::of(message), message.to()) else { return };
-                Own::Register(ids::of(&[Uri::read(uri).host, to.user()]), wish)
+                let (Some(requested), Some(to)) = (RequestedBinding::of(message), message.to()) else { return };
+                Own::Register(ids::of(&[Uri::read(uri).host, to.user()]), requested)
             }
             _ => return,
         };
@@ -261,12 +261,12 @@ impl Reader {
             return;
         }
         self.own.insert(key, own);
-        if let Own::Register(trunk, wish) = own {
+        if let Own::Register(trunk, requested) = own {
             let asked = || TrunkStep::Asked {
                 registrar: bindings::name(Uri::read(uri).host),
                 account: bindings::name(message.to().map(|to| to.user()).unwrap_or_default()),
             };
-            let step = if wish.is_removal() { TrunkStep::Withdrawn } else { asked() };
+            let step = if requested.is_removal() { TrunkStep::Withdrawn } else { asked() };
             self.note(system, Fact::Trunk(trunk, step), false);
         }
     }
@@ -336,9 +336,9 @@ impl Reader {
         let Some(own) = self.own.get_mut(&(system, ids::transaction(message))) else { return };
         let call = |step| Fact::Call(ids::dialog(message), step);
         let fact = match (std::mem::replace(own, Own::Answered), status) {
-            (Own::Register(_, wish), _) if wish.is_removal() => return,
-            (Own::Register(trunk, wish), 200..=299) => {
-                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: wish.granted(message, passage.to).1 })
+            (Own::Register(_, requested), _) if requested.is_removal() => return,
+            (Own::Register(trunk, requested), 200..=299) => {
+                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: requested.granted(message, passage.to).1 })
             }
             (Own::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
             (Own::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),

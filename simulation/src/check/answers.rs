@@ -5,7 +5,7 @@ use node::Outcome;
 
 use super::ledger::Ledger;
 use super::{Checker, Violation, ensure};
-use crate::workload::Wish;
+use crate::workload::Submission;
 
 /// Requests that were answered as committed.
 #[derive(Default)]
@@ -14,9 +14,9 @@ pub(super) struct Answers {
 }
 
 impl Answers {
-    pub(super) fn note(&mut self, wish: &Wish, outcome: &Outcome) {
+    pub(super) fn note(&mut self, submission: &Submission, outcome: &Outcome) {
         match outcome {
-            Outcome::Committed { index } => self.committed.push((wish.id, *index)),
+            Outcome::Committed { index } => self.committed.push((submission.id, *index)),
             // A rejection says nothing about the log. After the other answers, users try again.
             Outcome::Rejected(_) | Outcome::Unknown | Outcome::Busy => {}
         }

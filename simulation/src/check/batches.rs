@@ -9,7 +9,7 @@ use log_format::ids::{CommandId, LogIndex};
 use projections::decide::CommandBody;
 
 use super::{Checker, Violation, ensure};
-use crate::workload::Wish;
+use crate::workload::Submission;
 
 /// The requested blocks, by every command id that was used.
 #[derive(Default)]
@@ -18,9 +18,9 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    pub(super) fn note(&mut self, wish: &Wish) {
-        if let CommandBody::BlockAddresses { items, .. } = &wish.body {
-            self.asked.insert(wish.id, items.iter().map(|item| item.source).collect());
+    pub(super) fn note(&mut self, submission: &Submission) {
+        if let CommandBody::BlockAddresses { items, .. } = &submission.body {
+            self.asked.insert(submission.id, items.iter().map(|item| item.source).collect());
         }
     }
 

@@ -39,7 +39,7 @@ pub(super) struct Ledger {
     /// The entry that last erased attacks.
     erased_at: LogIndex,
     commands: BTreeMap<CommandId, LogIndex>,
-    wishes: BTreeMap<WishNumber, LogIndex>,
+    submissions: BTreeMap<WishNumber, LogIndex>,
     /// The members of consensus.
     members: ConfState,
 }
@@ -188,8 +188,8 @@ impl Ledger {
         if envelope.command != HOUSEKEEPING {
             once(&mut self.commands, envelope.command, index, || format!("command {}", envelope.command))?;
         }
-        if let Some(wish) = envelope.events.first().and_then(|recorded| wish_of(&recorded.event)) {
-            once(&mut self.wishes, wish, index, || format!("wish {}", wish.0))?;
+        if let Some(submission) = envelope.events.first().and_then(|recorded| submission_of(&recorded.event)) {
+            once(&mut self.submissions, submission, index, || format!("wish {}", submission.0))?;
         }
         for recorded in &envelope.events {
             if let Some(number) = observation_of(&recorded.event) {
@@ -242,7 +242,7 @@ fn place(index: LogIndex) -> Option<usize> {
 }
 
 /// The number of the request in the name of an event's actor.
-fn wish_of(event: &Event) -> Option<WishNumber> {
+fn submission_of(event: &Event) -> Option<WishNumber> {
     let by = match event {
         Event::Denylist(event) => match event {
             DenylistEvent::AddressBlocked(blocked) => match &blocked.reason {

@@ -9,7 +9,7 @@ use node::Outcome;
 use projections::decide::CommandBody;
 
 use super::{Checker, Violation, ensure};
-use crate::workload::{MOST_CHANGES, Wish};
+use crate::workload::{MOST_CHANGES, Submission};
 
 /// Maximum number of operations in a history, since they are the bits of a number. A run has far
 /// fewer.
@@ -95,14 +95,14 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub(super) fn note(&mut self, wish: &Wish, outcome: &Outcome, at: Duration) {
+    pub(super) fn note(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
         let (CommandBody::ChangeSettings { expected_version, .. }, Outcome::Committed { .. }) =
-            (&wish.body, outcome)
+            (&submission.body, outcome)
         else {
             return;
         };
         let kind = Use::Change { expected: *expected_version };
-        self.operations.push(Operation { called: wish.made, answered: at, kind });
+        self.operations.push(Operation { called: submission.made, answered: at, kind });
     }
 
     pub(super) fn note_read(&mut self, called: Duration, answered: Duration, version: u64) {

@@ -63,7 +63,7 @@ pub(crate) use self::observations::Room;
 use self::protection::Protection;
 use crate::disk::Held;
 use crate::host::{Host, Life};
-use crate::workload::{ObservationNumber, Wish};
+use crate::workload::{ObservationNumber, Submission};
 
 /// The check that found a violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,14 +154,14 @@ impl Checks {
     }
 
     /// Notes a request.
-    pub(crate) fn asked(&mut self, wish: &Wish) {
-        self.batches.note(wish);
+    pub(crate) fn asked(&mut self, submission: &Submission) {
+        self.batches.note(submission);
     }
 
     /// Checks the answer to a request.
-    pub(crate) fn answered(&mut self, wish: &Wish, outcome: &Outcome, at: Duration) {
-        self.answers.note(wish, outcome);
-        self.changes.note(wish, outcome, at);
+    pub(crate) fn answered(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
+        self.answers.note(submission, outcome);
+        self.changes.note(submission, outcome, at);
     }
 
     /// Notes a read of the settings' version.

@@ -79,14 +79,14 @@ impl World {
                 }
             }
             Output::Reply { ticket, outcome } => {
-                if let Some(wish) = self.workload.answered(ticket) {
-                    self.trace.line(self.now, format_args!("host {id}: {:?} is {outcome:?}", wish.number));
-                    self.checks.answered(&wish, &outcome, self.now);
-                    self.go_on_administering(id, &wish, &outcome)?;
+                if let Some(submission) = self.workload.answered(ticket) {
+                    self.trace.line(self.now, format_args!("host {id}: {:?} is {outcome:?}", submission.number));
+                    self.checks.answered(&submission, &outcome, self.now);
+                    self.go_on_administering(id, &submission, &outcome)?;
                     match outcome {
                         Outcome::Committed { .. } => self.figures.committed += 1,
                         Outcome::Rejected(_) => self.figures.rejected += 1,
-                        Outcome::Unknown | Outcome::Busy => self.ask_again(wish),
+                        Outcome::Unknown | Outcome::Busy => self.ask_again(submission),
                     }
                 }
             }

@@ -24,7 +24,7 @@ use crate::check::{Checker, Violation, ensure};
 use crate::disk::End;
 use crate::host::{Health, Host};
 use crate::network::Fate;
-use crate::workload::Wish;
+use crate::workload::Submission;
 
 /// Maximum number of machines that join in a run.
 const MOST_MACHINES: u8 = 8;
@@ -95,8 +95,8 @@ impl World {
         let (token, verifier) = (JoinTokenId::new(self.prng.bytes()), self.prng.bytes());
         let role = if self.prng.chance(150) { HostRole::SensorOnly } else { HostRole::VoterCapable };
         let issue = CommandBody::IssueJoinToken { token, verifier, role, seconds: None };
-        let wish = self.workload.administer(self.now, issue);
-        self.ask(wish);
+        let submission = self.workload.administer(self.now, issue);
+        self.ask(submission);
     }
 
     /// Removes a host, if enough others remain.
@@ -111,8 +111,8 @@ impl World {
 
     fn dismiss(&mut self, host: HostId) {
         self.administrator.leaving.insert(host);
-        let wish = self.workload.administer(self.now, CommandBody::RemoveHost { host });
-        self.ask(wish);
+        let submission = self.workload.administer(self.now, CommandBody::RemoveHost { host });
+        self.ask(submission);
     }
 
     /// Replaces hosts that do not return.
@@ -197,13 +197,13 @@ impl World {
 
     /// The host that gets a request. Requests to join go to the leader, and the administrator
     /// changes members only at a host that may do so.
-    pub(super) fn host_for(&mut self, wish: &Wish) -> Option<HostId> {
-        if let CommandBody::JoinHost { token, .. } = wish.body {
+    pub(super) fn host_for(&mut self, submission: &Submission) -> Option<HostId> {
+        if let CommandBody::JoinHost { token, .. } = submission.body {
             return self.desk(token);
         }
         let host = self.workload.choose_host()?;
         let changes_members =
-            matches!(wish.body, CommandBody::RemoveHost { .. } | CommandBody::IssueJoinToken { .. });
+            matches!(submission.body, CommandBody::RemoveHost { .. } | CommandBody::IssueJoinToken { .. });
         let is_refused = changes_members && self.administrator.sensor_only.contains(&host);
         (!is_refused).then_some(host)
     }
@@ -220,13 +220,13 @@ impl World {
     pub(super) fn go_on_administering(
         &mut self,
         at: HostId,
-        wish: &Wish,
+        submission: &Submission,
         outcome: &Outcome,
     ) -> Result<(), Violation> {
-        if let (CommandBody::JoinHost { token, .. }, Outcome::Rejected(_)) = (&wish.body, outcome) {
+        if let (CommandBody::JoinHost { token, .. }, Outcome::Rejected(_)) = (&submission.body, outcome) {
             self.administrator.given_up.insert(*token);
         }
-        if let (CommandBody::RemoveHost { host }, Outcome::Rejected(refusal)) = (&wish.body, outcome)
+        if let (CommandBody::RemoveHost { host }, Outcome::Rejected(refusal)) = (&submission.body, outcome)
             && refusal.code == "host_lags"
         {
             self.administrator.leaving.remove(host);
@@ -234,17 +234,17 @@ impl World {
         if !matches!(outcome, Outcome::Committed { .. }) {
             return Ok(());
         }
-        if let CommandBody::IssueJoinToken { token, .. } = wish.body {
+        if let CommandBody::IssueJoinToken { token, .. } = submission.body {
             let number = self.administrator.machines;
             let (token, address) = (token, IpAddr::from([10, 0, 1, number]));
             let name = Text::new(format!("machine-{token}").as_bytes());
             let peer = SocketAddr::new(address, PORT);
             let join =
                 CommandBody::JoinHost { token, name, addresses: vec![address], peer, is_witness: false };
-            let wish = self.workload.administer(self.now, join);
-            self.ask(wish);
+            let submission = self.workload.administer(self.now, join);
+            self.ask(submission);
         }
-        if let CommandBody::JoinHost { token, .. } = wish.body {
+        if let CommandBody::JoinHost { token, .. } = submission.body {
             self.admit(at, token)?;
         }
         Ok(())

@@ -135,14 +135,14 @@ impl World {
         for host in self.hosts.values_mut() {
             host.clock.set_offset(Skew::NO_OFFSET + LATER);
         }
-        self.schedule(Duration::ZERO, Event::Wish);
+        self.schedule(Duration::ZERO, Event::Submission);
         self.is_calm = false;
         for id in self.members.clone() {
             self.schedule(Duration::ZERO, Event::Sense(id));
         }
         self.await_erasure()?;
         self.is_calm = true;
-        self.queue.retain(|_, event| !matches!(event, Event::Wish | Event::Sense(_)));
+        self.queue.retain(|_, event| !matches!(event, Event::Submission | Event::Sense(_)));
         self.run_until(self.now + CLEANED_WITHIN)?;
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)
     }
@@ -191,13 +191,13 @@ impl World {
             self.schedule(after, Event::Restart(id));
             self.schedule(after, Event::Sense(id));
         }
-        self.schedule(Duration::ZERO, Event::Wish);
+        self.schedule(Duration::ZERO, Event::Submission);
         self.schedule(Duration::ZERO, Event::Read);
         self.schedule(Duration::from_secs(1), Event::Fault);
         self.begin_to_administer();
         if let Some(site) = self.site() {
             site.roughen();
-            self.queue.retain(|_, event| !matches!(event, Event::Wish | Event::Read | Event::Sense(_)));
+            self.queue.retain(|_, event| !matches!(event, Event::Submission | Event::Read | Event::Sense(_)));
             self.schedule(Duration::ZERO, Event::Servers);
         }
     }
@@ -234,7 +234,7 @@ impl World {
     /// active and up to date, except for lost ones.
     fn unrest(&self) -> impl Iterator<Item = &'static str> {
         let all: [(&str, Level); 6] = [
-            ("wishes are open", |world| world.workload.open_wishes() == 0),
+            ("wishes are open", |world| world.workload.open_submissions() == 0),
             ("observations are missing", |world| world.checks.all_observed(&world.hosts)),
             ("chapters are worked on", Self::is_workless),
             ("a lost host is not replaced", Self::is_replaced),
@@ -290,7 +290,7 @@ impl World {
             self.unsettled(host, node).map(move |what| format!("host {id} {what} {stray:?}"))
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
-        let (open, missing) = (self.workload.open_wishes(), self.checks.missing(&self.hosts));
+        let (open, missing) = (self.workload.open_submissions(), self.checks.missing(&self.hosts));
         let unrest: Vec<String> = self.unrest().map(str::to_owned).chain(self.unrest_of_servers()).collect();
         format!("{unrest:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
     }

@@ -15,7 +15,7 @@ use log_format::verify::LogView;
 use projections::audit::{Log, Query, Record, Span, Values};
 
 use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name};
-use super::stored::{StoredLog, Wish};
+use super::stored::{StoredLog, EventFilter};
 use super::survey::Survey;
 
 /// The totals of an export.
@@ -164,7 +164,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events, and each entry's record behind them.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each((span, Wish::Lasting), |split, (index, mut envelope)| {
+        log.each((span, EventFilter::Lasting), |split, (index, mut envelope)| {
             let lines = EventLine::all(split, self.audience, |_| true)?;
             for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
                 match line {

@@ -21,7 +21,7 @@ const WITNESS_KEY: &str = "tls/witness.key";
 
 /// Which events are read. The others are passed on as erased.
 #[derive(Clone, Copy)]
-pub(super) enum Wish {
+pub(super) enum EventFilter {
     /// All that never expire: what an export proves.
     Lasting,
     /// Those of them that are of such a kind.
@@ -30,7 +30,7 @@ pub(super) enum Wish {
     Records,
 }
 
-impl Wish {
+impl EventFilter {
     fn covers(self, event: &EventPart<'_>) -> bool {
         let is_lasting = event.class != Class::Attack;
         match (self, event.kind()) {
@@ -107,7 +107,7 @@ impl<D: Disk> StoredLog<'_, D> {
         mut take: impl FnMut(LogIndex, Envelope),
     ) -> anyhow::Result<()> {
         Span::all(self, LogIndex::new(1), self.last).iter().try_for_each(|span| {
-            self.each((span, Wish::Kinds(is_wanted)), |_, (index, envelope)| {
+            self.each((span, EventFilter::Kinds(is_wanted)), |_, (index, envelope)| {
                 take(index, envelope);
                 Ok(())
             })
@@ -122,7 +122,7 @@ impl<D: Disk> StoredLog<'_, D> {
     /// The entries of a span, with only their events that never expire.
     pub fn lasting(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each((span, Wish::Kinds(|_| true)), |_, (index, mut envelope)| {
+        self.each((span, EventFilter::Kinds(|_| true)), |_, (index, mut envelope)| {
             envelope.events.retain(|recorded| !matches!(recorded.event, log_format::event::Event::Erased(_)));
             entries.push((index, envelope));
             Ok(())
@@ -133,14 +133,14 @@ impl<D: Disk> StoredLog<'_, D> {
     /// Passes on the entries of a span that have wished events, as bytes and decoded.
     pub(super) fn each(
         &self,
-        (span, wish): (&Span<'_>, Wish),
+        (span, event_filter): (&Span<'_>, EventFilter),
         mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let mut pass = |mut split: Split| {
             for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
-                payload.take_if(|_| !wish.covers(event));
+                payload.take_if(|_| !event_filter.covers(event));
             }
-            let proves_erased = matches!(wish, Wish::Lasting) && !split.subtrees.is_empty();
+            let proves_erased = matches!(event_filter, EventFilter::Lasting) && !split.subtrees.is_empty();
             if split.payloads.iter().all(Option::is_none) && !proves_erased {
                 return Ok(());
             }
@@ -153,9 +153,9 @@ impl<D: Disk> StoredLog<'_, D> {
             let mut mark = match self.bookmark.take().filter(is_before) {
                 Some(mark) => mark,
                 None => {
-                    let open = match wish {
-                        Wish::Records => ChapterReader::open,
-                        Wish::Lasting | Wish::Kinds(_) => ChapterReader::open_without_attacks,
+                    let open = match event_filter {
+                        EventFilter::Records => ChapterReader::open,
+                        EventFilter::Lasting | EventFilter::Kinds(_) => ChapterReader::open_without_attacks,
                     };
                     Bookmark { reader: open(self.disk, self.data, seal)?, next: seal.first.index }
                 }
@@ -190,7 +190,7 @@ impl<D: Disk> Log for StoredLog<'_, D> {
 
     fn read(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each((span, Wish::Records), |_, entry| {
+        self.each((span, EventFilter::Records), |_, entry| {
             entries.push(entry);
             Ok(())
         })?;

@@ -24,9 +24,9 @@ pub(super) struct Spares {
 
 impl Spares {
     pub(super) fn start<D: Disk>(maker: SpareMaker<D>) -> io::Result<Self> {
-        let (wanted, wishes) = sync_channel(1);
+        let (wanted, requests) = sync_channel(1);
         let thread =
-            std::thread::Builder::new().name("wal-spares".to_owned()).spawn(move || run(&maker, &wishes))?;
+            std::thread::Builder::new().name("wal-spares".to_owned()).spawn(move || run(&maker, &requests))?;
         let spares = Self { wanted: Some(wanted), thread: Some(thread) };
         spares.want();
         Ok(spares)
@@ -56,10 +56,10 @@ impl Drop for Spares {
     }
 }
 
-fn run<D: Disk>(maker: &SpareMaker<D>, wishes: &Receiver<()>) {
-    while wishes.recv().is_ok() {
+fn run<D: Disk>(maker: &SpareMaker<D>, requests: &Receiver<()>) {
+    while requests.recv().is_ok() {
         let mut rest = Duration::ZERO;
-        while wishes.recv_timeout(rest) != Err(RecvTimeoutError::Disconnected) {
+        while requests.recv_timeout(rest) != Err(RecvTimeoutError::Disconnected) {
             let started = Instant::now();
             rest = match maker.step() {
                 Ok(SpareProgress::Ready) => break,

@@ -56,7 +56,7 @@ excuses! {
     BeforeRollback "the data is in the snapshot that a rollback has taken",
     // The judge cannot know what is right, and leaves the check out.
     NoRest "not judged: the clusters have not come to rest",
-    WishUnknown "not judged: the orders leave open whether the server is to run",
+    DesiredPowerUnknown "not judged: the orders leave open whether the server is to run",
     OriginalUnknown "not judged: a cluster cannot know whether the original of a copy has its trunks",
     RollbackFailed "not judged: a failed rollback may have replaced the data",
     NoForecast "not judged: another fault, a task or a command has met a host's death",

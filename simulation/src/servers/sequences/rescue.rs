@@ -8,7 +8,7 @@ use projections::decide::{ComputeCommand, NicRequest, Vps};
 use super::cluster::Power;
 use super::link::{SITE_HOST, SOURCE, other_id};
 use super::messages;
-use super::rules::Wish;
+use super::rules::DesiredPower;
 use super::steps::Choice;
 use super::world::{Side, World};
 use super::{Check, Excuse};
@@ -48,12 +48,12 @@ impl World {
 
     fn is_wanted(&self, vps: &Vps) -> bool {
         let (here, there) = ((Side::Source, vps.id), (Side::Site, other_id(vps.id)));
-        let wish = if self.source.state().taken_over_by(vps.id).is_some() {
-            self.wish_of(there)
+        let desired_power = if self.source.state().taken_over_by(vps.id).is_some() {
+            self.desired_power_of(there)
         } else {
-            self.wish_of(here)
+            self.desired_power_of(here)
         };
-        wish == Wish::On && !self.is_suspended(here) && !self.is_deleted(here)
+        desired_power == DesiredPower::On && !self.is_suspended(here) && !self.is_deleted(here)
     }
 
     fn runs_at_home(&self, id: VpsId) -> bool {
@@ -118,7 +118,7 @@ impl World {
             drop(self.ask(Side::Source, &format!("server rollback {name}"), ComputeCommand::Rollback(point)));
         }
         if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(vps.id)).is_ok() {
-            self.wish(server, Wish::On);
+            self.desired_power(server, DesiredPower::On);
         }
         Some(())
     }

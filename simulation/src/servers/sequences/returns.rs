@@ -132,7 +132,7 @@ impl World {
         // A server that two clusters know comes back as a copy.
         let back = self.source.state().named(&name)?.id;
         if back != id {
-            self.wish((Side::Source, back), super::rules::Wish::On);
+            self.desired_power((Side::Source, back), super::rules::DesiredPower::On);
             self.note_copy((Side::Source, back), (Side::Source, id), &then, false);
             point.inspect(|point| self.give_up_left_behind(Side::Source, point));
         }

@@ -24,7 +24,7 @@ use projections::decide::Job;
 
 use self::forecasts::Forecast;
 pub(super) use self::ports::CLOSABLE;
-pub(super) use self::power::Wish;
+pub(super) use self::power::DesiredPower;
 use super::world::{Server, Side, World};
 use super::writes::{Write, Writes};
 use super::{Check, Excuse, Verdict};
@@ -50,7 +50,7 @@ pub(super) struct Judge {
     /// The running servers, each with the excuse that it has for being there twice.
     guests: BTreeMap<Guest, Option<Excuse>>,
     /// What people want of each server, and since when.
-    wishes: BTreeMap<Server, (Wish, Duration)>,
+    desired_powers: BTreeMap<Server, (DesiredPower, Duration)>,
     /// The servers whose deletion a person has confirmed.
     deleted: BTreeSet<Server>,
     /// The servers that may call only at home, and whether each was seen with that filter.

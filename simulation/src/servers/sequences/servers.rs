@@ -16,7 +16,7 @@ use projections::plan::manifests::Manifests;
 use super::cluster::Power;
 use super::link::CLUSTER;
 use super::messages;
-use super::rules::Wish;
+use super::rules::DesiredPower;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, Server, Side, World};
 use crate::servers::engine::SHARED;
@@ -56,7 +56,7 @@ impl World {
     ) -> Option<Server> {
         self.ask(side, line, command).ok()?;
         let server = (side, self.state(side).named(name)?.id);
-        self.wish(server, Wish::On);
+        self.desired_power(server, DesiredPower::On);
         Some(server)
     }
 
@@ -249,7 +249,7 @@ impl World {
         let side = choice.side(self);
         let vps = choice.server(self, side, |vps| !vps.is_on)?;
         self.ask(side, &format!("server start {}", vps.profile.name), ComputeCommand::Start(vps.id)).ok()?;
-        self.wish((side, vps.id), Wish::On);
+        self.desired_power((side, vps.id), DesiredPower::On);
         Some(())
     }
 
@@ -260,7 +260,7 @@ impl World {
         // The stop of a server that something else has stopped says nothing about later.
         let is_taken_over = self.state(side).takeover_of(&vps).is_some();
         if vps.is_on || is_taken_over {
-            self.wish((side, vps.id), Wish::Off);
+            self.desired_power((side, vps.id), DesiredPower::Off);
         }
         Some(())
     }
@@ -269,7 +269,7 @@ impl World {
         let (side, vps) = choice.any_server(self)?;
         self.ask(side, &format!("server restart {}", vps.profile.name), ComputeCommand::Restart(vps.id))
             .ok()?;
-        self.wish((side, vps.id), Wish::On);
+        self.desired_power((side, vps.id), DesiredPower::On);
         Some(())
     }
 
@@ -284,7 +284,7 @@ impl World {
         )
         .ok()?;
         if !matches!(work, IdleWork::Move(_)) {
-            self.wish((side, vps.id), Wish::Unknown);
+            self.desired_power((side, vps.id), DesiredPower::Unknown);
         }
         Some(())
     }
@@ -304,14 +304,14 @@ impl World {
         let order = BatchCommand::Order(BatchWork { action, to: None, idle_seconds: None }, servers);
         self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
         if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
-            free.iter().for_each(|id| self.wish((side, *id), Wish::Unknown));
+            free.iter().for_each(|id| self.desired_power((side, *id), DesiredPower::Unknown));
         }
         let line = format!("server stop {}", one.profile.name);
         if choice.chance(500)
             && free.contains(&one.id)
             && self.ask(side, &line, ComputeCommand::Stop(one.id, None)).is_ok()
         {
-            self.wish((side, one.id), Wish::Off);
+            self.desired_power((side, one.id), DesiredPower::Off);
         }
         // The leader begins the turns within a second.
         (0..2).for_each(|_| self.pass());
@@ -399,8 +399,8 @@ impl World {
         let line = format!("server takeover {} --to h{to}{options}", self.name(server));
         let command = ComputeCommand::Takeover { vps, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
-        if self.wish_of(server) != Wish::On || self.is_suspended(server) {
-            self.wish(server, Wish::Unknown);
+        if self.desired_power_of(server) != DesiredPower::On || self.is_suspended(server) {
+            self.desired_power(server, DesiredPower::Unknown);
         }
         Ok(())
     }

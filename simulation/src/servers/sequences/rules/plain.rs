@@ -8,7 +8,7 @@ use log_format::event::HostFault;
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Job, Vps};
 
-use super::{Guest, Wish};
+use super::{Guest, DesiredPower};
 use crate::servers::engine::HOST_WAIT;
 use crate::servers::phones::{Flaw, Freeze};
 use crate::servers::sequences::cluster::Power;
@@ -250,7 +250,7 @@ impl World {
                 && is_sole
                 && !is_busy
                 && self.is_well(host)
-                && self.wish_of((Side::Source, vps.id)) == Wish::On
+                && self.desired_power_of((Side::Source, vps.id)) == DesiredPower::On
         };
         let is_off = |vps: &&Vps| !self.judge.guests.contains_key(&(Side::Source, vps.place.host, vps.id));
         let off = self.source.state().servers().filter(is_due).find(is_off);

@@ -21,7 +21,7 @@ const AGREEING: Duration = Duration::from_secs(14);
 
 /// What people want of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::servers::sequences) enum Wish {
+pub(in crate::servers::sequences) enum DesiredPower {
     On,
     Off,
     /// Either is right, until the cluster has come to rest.
@@ -29,23 +29,23 @@ pub(in crate::servers::sequences) enum Wish {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn wish_of(&self, server: Server) -> Wish {
-        self.judge.wishes.get(&server).map_or(Wish::Unknown, |(wish, _)| *wish)
+    pub(in crate::servers::sequences) fn desired_power_of(&self, server: Server) -> DesiredPower {
+        self.judge.desired_powers.get(&server).map_or(DesiredPower::Unknown, |(desired_power, _)| *desired_power)
     }
 
-    pub(in crate::servers::sequences) fn wish(&mut self, server: Server, wish: Wish) {
+    pub(in crate::servers::sequences) fn desired_power(&mut self, server: Server, desired_power: DesiredPower) {
         let (side, id) = server;
         let at_source = (Side::Source, other_id(id));
         // A person at the site may overrule the source, and cannot stop a failback.
         let is_returning =
             self.source.state().open_jobs().any(|job| job.is_failback() && job.vps() == Some(at_source.1));
-        let is_overruled = wish != Wish::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
+        let is_overruled = desired_power != DesiredPower::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
         let is_open = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
             self.judge.barred.remove(&id);
             self.give_own_trunk(server);
         }
-        self.judge.wishes.insert(server, (if is_open { Wish::Unknown } else { wish }, self.now));
+        self.judge.desired_powers.insert(server, (if is_open { DesiredPower::Unknown } else { desired_power }, self.now));
         self.note_change(server);
     }
 
@@ -69,7 +69,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_deletion(&mut self, server: Server) {
         self.judge.deleted.insert(server);
-        self.wish(server, Wish::Off);
+        self.desired_power(server, DesiredPower::Off);
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
             self.bar_at_site(other_id(server.1));
@@ -81,7 +81,7 @@ impl World {
         } else if self.judge.taken.remove(&other_id(server.1)).is_some()
             || self.source.state().taken_over_by(other_id(server.1)).is_some()
         {
-            self.wish((Side::Source, other_id(server.1)), Wish::Unknown);
+            self.desired_power((Side::Source, other_id(server.1)), DesiredPower::Unknown);
         }
     }
 
@@ -113,7 +113,7 @@ impl World {
             false => self.judge.suspended.remove(customer),
         };
         for id in self.servers_of(customer).into_iter().filter(|_| was_suspended != is_suspended) {
-            self.judge.wishes.entry((Side::Source, id)).and_modify(|(_, since)| *since = self.now);
+            self.judge.desired_powers.entry((Side::Source, id)).and_modify(|(_, since)| *since = self.now);
             self.note_change((Side::Source, id));
             if is_suspended {
                 self.bar_at_site(other_id(id));
@@ -139,8 +139,8 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: VpsId) {
-        self.wish((Side::Source, id), Wish::Unknown);
-        self.judge.wishes.remove(&(Side::Site, other_id(id)));
+        self.desired_power((Side::Source, id), DesiredPower::Unknown);
+        self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         self.judge.barred.remove(&other_id(id));
         self.judge.given_up.remove(&(Side::Source, id));
         let partition = self.vps((Side::Source, id)).map(|vps| vps.profile.partition.as_str());
@@ -156,7 +156,7 @@ impl World {
         self.judge.deleted.remove(&(Side::Site, id));
         self.judge.kept_by_site.remove(&id);
         self.note_twin_at_site(id);
-        self.wish((Side::Site, id), Wish::On);
+        self.desired_power((Side::Site, id), DesiredPower::On);
     }
 
     /// Once a pairing has ended, the site's servers are its own.
@@ -169,8 +169,8 @@ impl World {
         for id in Vec::from_iter(self.site.state().servers().map(|vps| vps.id)) {
             self.judge.kept_by_site.extend(self.site.state().source_server(id).is_none().then_some(id));
             self.give_own_trunk((Side::Site, id));
-            self.judge.wishes.remove(&(Side::Site, id));
-            self.judge.wishes.remove(&(Side::Source, other_id(id)));
+            self.judge.desired_powers.remove(&(Side::Site, id));
+            self.judge.desired_powers.remove(&(Side::Source, other_id(id)));
         }
     }
 
@@ -188,9 +188,9 @@ impl World {
             twins.for_each(|(_, excuse)| *excuse = Some(Excuse::SiteUnheard));
         } else if job.is_failback() {
             self.judge.taken.remove(&id);
-            let wish = self.wish_of((Side::Site, other_id(id)));
-            self.wish((side, id), wish);
-            self.judge.wishes.remove(&(Side::Site, other_id(id)));
+            let desired_power = self.desired_power_of((Side::Site, other_id(id)));
+            self.desired_power((side, id), desired_power);
+            self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         } else if job.work == JobKind::Delete && job.result_of(Step::Stop).is_none() {
             // Command and alert ask for that, since the server may still run there.
             self.set_power_if_cut(side, job.at.host);
@@ -231,7 +231,7 @@ impl World {
     pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: VpsId, present: &[VpsId]) {
         let server = (Side::Source, other_id(id));
         let was_at_site = self.source.state().taken_over_by(server.1).is_some();
-        let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
+        let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let is_up_to_site = was_at_site && !self.is_suspended(server);
         if is_off {
             self.find_unless(
@@ -273,8 +273,8 @@ impl World {
             && own.connected_since + IN_FLIGHT <= self.now;
         let is_alone =
             has_waited && !is_told && own.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
-        let since = self.judge.wishes.get(&server).map_or(self.now, |(_, since)| *since);
-        let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
+        let since = self.judge.desired_powers.get(&server).map_or(self.now, |(_, since)| *since);
+        let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
         let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
@@ -304,7 +304,7 @@ impl World {
                 Side::Source => self.judge.taken.contains_key(&id),
                 Side::Site => self.judge.barred.contains(&id),
             };
-            let is_off = self.wish_of(server) == Wish::Off || self.is_suspended(server);
+            let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
             let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
             if is_off || !is_home || is_elsewhere {
                 let excuses = [
@@ -342,14 +342,14 @@ impl World {
         ];
         let runs =
             cluster.site.engines.get(&vps.place.host).is_some_and(|own| own.is_plugged_in(vps.id, self.now));
-        match self.wish_of(server) {
-            Wish::Unknown => {
-                self.excuse(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::WishUnknown);
+        match self.desired_power_of(server) {
+            DesiredPower::Unknown => {
+                self.excuse(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::DesiredPowerUnknown);
                 if unsettled.iter().all(|(applies, _)| !applies) {
-                    self.wish_as_it_is(server, vps.is_on);
+                    self.desire_current_power(server, vps.is_on);
                 }
             }
-            Wish::On if !runs => {
+            DesiredPower::On if !runs => {
                 let faults = [
                     (self.waits_for_ceph(side, &vps.place), Excuse::CephStalled),
                     (self.volume(server, vps.place.host).is_none(), Excuse::NoVolume),
@@ -357,18 +357,18 @@ impl World {
                 let detail = format!("{}{} does not run", side.prefix(), vps.profile.name);
                 self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);
             }
-            Wish::On | Wish::Off => {}
+            DesiredPower::On | DesiredPower::Off => {}
         }
     }
 
-    fn wish_as_it_is(&mut self, server: Server, is_on: bool) {
+    fn desire_current_power(&mut self, server: Server, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
         // Only its source can end the stop that it has caused, once they are paired again.
         let is_held = self.site.state().told_of(server.1).is_some_and(|told| told.is_stopped_here);
         if server.0 == Side::Source
             || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
         {
-            self.judge.wishes.insert(server, (if is_on { Wish::On } else { Wish::Off }, self.now));
+            self.judge.desired_powers.insert(server, (if is_on { DesiredPower::On } else { DesiredPower::Off }, self.now));
             self.note_change(server);
         }
     }

@@ -5,7 +5,7 @@ use log_format::event::{JobKind, JobOutcome, Step};
 use log_format::ids::VpsId;
 use projections::decide::Job;
 
-use super::Wish;
+use super::DesiredPower;
 use crate::servers::sequences::link::other_id;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Excuse};
@@ -18,14 +18,14 @@ impl World {
         if !self.is_suspended(server) {
             self.judge.barred.remove(&other_id(id));
         }
-        self.judge.wishes.remove(&(Side::Site, other_id(id)));
+        self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         // The end of a suspension starts it if it ran before that.
-        let wish = match self.vps(server).is_some_and(|vps| vps.is_on) {
-            true => Wish::On,
-            false if self.is_suspended(server) => Wish::Unknown,
-            false => Wish::Off,
+        let desired_power = match self.vps(server).is_some_and(|vps| vps.is_on) {
+            true => DesiredPower::On,
+            false if self.is_suspended(server) => DesiredPower::Unknown,
+            false => DesiredPower::Off,
         };
-        self.wish(server, wish);
+        self.desired_power(server, desired_power);
     }
 
     /// The end of a job at the source.

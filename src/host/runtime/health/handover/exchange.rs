@@ -12,7 +12,7 @@ use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::RecordedSystem;
 
-use super::files::{Copies, Wish};
+use super::files::{Copies, FileSelection};
 use super::keepers::is_keeper;
 use super::messages::{Asked, Copied, Told};
 use crate::runtime::figures::reports::FigureReports;
@@ -58,20 +58,20 @@ impl Stores {
     }
 
     /// The questions for the first of these wishes.
-    pub(super) fn ask(&self, wishes: &[Wish]) -> Vec<Asked> {
+    pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<Asked> {
         let (now, mut bytes) = (self.host.clocks.now().wall, 0);
-        let ask = |wish: &Wish| Asked {
-            vps: wish.vps,
-            calls: self.terms(wish.vps).filter(|_| wish.calls).and_then(|terms| {
+        let ask = |file_selection: &FileSelection| Asked {
+            vps: file_selection.vps,
+            calls: self.terms(file_selection.vps).filter(|_| file_selection.calls).and_then(|terms| {
                 Some(self.sensors.calls.store().as_ref()?.held(&terms.folder, terms.retention, now))
             }),
-            figures: wish.figures.then(|| self.figures.store().read(wish.vps).gaps(now)),
+            figures: file_selection.figures.then(|| self.figures.store().read(file_selection.vps).gaps(now)),
         };
         let fits = |asked: &Asked| {
             bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
             bytes <= MAX_ASKED_BYTES
         };
-        wishes.iter().map(ask).take_while(fits).collect()
+        file_selections.iter().map(ask).take_while(fits).collect()
     }
 
     /// The answers to the first of these questions.

@@ -20,7 +20,7 @@ const MAX_COMPARED: usize = 64;
 
 /// Which files of a server are to be compared with those of another host.
 #[derive(Clone, Copy)]
-pub(super) struct Wish {
+pub(super) struct FileSelection {
     pub(super) host: HostId,
     pub(super) vps: VpsId,
     pub(super) calls: bool,
@@ -75,7 +75,7 @@ impl Copies {
         this: HostId,
         others: &[HostId],
         now: Duration,
-    ) -> BTreeMap<HostId, Vec<Wish>> {
+    ) -> BTreeMap<HostId, Vec<FileSelection>> {
         let (mut due, new) = (Vec::new(), Link::default());
         for vps in compute.servers() {
             let is_own = vps.place.host == this;
@@ -89,44 +89,44 @@ impl Copies {
             for host in others.iter().filter(is_asked) {
                 let link = self.servers.get(&vps.id).and_then(|(_, links)| links.get(host)).unwrap_or(&new);
                 let is_over = |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
-                let wish = Wish {
+                let file_selection = FileSelection {
                     host: *host,
                     vps: vps.id,
                     calls: is_own || link.revision.is_none(),
                     figures: is_own || is_over(link.figures_at, FIGURES_INTERVAL),
                 };
                 let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, vps, link.tries));
-                due.extend((is_due && !link.is_settled).then_some((link.asked_at, wish)));
+                due.extend((is_due && !link.is_settled).then_some((link.asked_at, file_selection)));
             }
         }
         due.sort_by_key(|(asked_at, ..)| *asked_at);
         let mut by_host = BTreeMap::<_, (Vec<_>, usize)>::new();
-        for (_, wish) in due {
-            let (wishes, compared) = by_host.entry(wish.host).or_default();
-            *compared += usize::from(wish.calls || wish.figures);
-            wishes.extend((*compared <= MAX_COMPARED).then_some(wish));
+        for (_, file_selection) in due {
+            let (file_selections, compared) = by_host.entry(file_selection.host).or_default();
+            *compared += usize::from(file_selection.calls || file_selection.figures);
+            file_selections.extend((*compared <= MAX_COMPARED).then_some(file_selection));
         }
-        by_host.into_iter().map(|(host, (wishes, _))| (host, wishes)).collect()
+        by_host.into_iter().map(|(host, (file_selections, _))| (host, file_selections)).collect()
     }
 
     /// Notes the answer to a wish of this time; `None`: there was none, or it could not be stored.
     /// Returns whether that host has more right now.
-    pub(super) fn note(&mut self, this: HostId, wish: Wish, told: Option<&Told>, now: Duration) -> bool {
-        let Some((owner, links)) = self.servers.get_mut(&wish.vps) else { return false };
-        let (from, link) = (wish.host, links.entry(wish.host).or_default());
+    pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, told: Option<&Told>, now: Duration) -> bool {
+        let Some((owner, links)) = self.servers.get_mut(&file_selection.vps) else { return false };
+        let (from, link) = (file_selection.host, links.entry(file_selection.host).or_default());
         (link.asked_at, link.tries, link.has_more) = (Some(now), link.tries.saturating_add(1), false);
         let Some(told) = told else { return false };
-        let is_current = if wish.calls { told.is_whole } else { link.revision == Some(told.revision) };
+        let is_current = if file_selection.calls { told.is_whole } else { link.revision == Some(told.revision) };
         // Calls that have just changed will have changed again at the next question.
         link.revision = (is_current && !told.has_news).then_some(told.revision);
-        link.figures_at = if wish.figures { Some(now) } else { link.figures_at };
+        link.figures_at = if file_selection.figures { Some(now) } else { link.figures_at };
         if *owner == this {
             link.is_settled = is_current && told.has_let_go && !told.has_news;
             link.has_more = told.has_news && told.has_let_go;
         } else {
-            link.has_more = !is_current && (told.has_news || !wish.calls);
+            link.has_more = !is_current && (told.has_news || !file_selection.calls);
             self.copied
-                .extend(told.copied.filter(|own| is_current && own.host == from).map(|own| (wish.vps, own)));
+                .extend(told.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.vps, own)));
         }
         link.has_more
     }

@@ -12,7 +12,7 @@ use projections::decide::HostState;
 use tokio::task::spawn_blocking;
 
 use super::exchange::Stores;
-use super::files::Wish;
+use super::files::FileSelection;
 use crate::runtime::figures::reports::FigureReports;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::locks::lock;
@@ -102,7 +102,7 @@ impl HandoverTask {
                 .await;
         }
         let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
-        let has_compared = files.values().flatten().any(|wish| wish.calls || wish.figures);
+        let has_compared = files.values().flatten().any(|file_selection| file_selection.calls || file_selection.figures);
         let exchanges = asked.into_iter().map(|other| {
             let phones = phones.remove(&other).unwrap_or_default();
             self.exchange(other, phones, files.remove(&other).unwrap_or_default(), now)
@@ -126,26 +126,26 @@ impl HandoverTask {
         &self,
         other: HostId,
         phones: Vec<VpsId>,
-        wishes: Vec<Wish>,
+        file_selections: Vec<FileSelection>,
         now: Duration,
     ) -> (bool, Vec<io::Result<()>>) {
-        let (files, wishes) = self.with_stores(move |stores| (stores.ask(&wishes), wishes)).await;
+        let (files, file_selections) = self.with_stores(move |stores| (stores.ask(&file_selections), file_selections)).await;
         let (knowledge, told) = self.shared.handover(other, phones, files).await;
         self.shared.knowledge().keep(other, knowledge, now);
         self.with_stores(move |stores| {
             let (this, mut outcomes, mut has_more) = (stores.host.identity.host, Vec::new(), false);
             let Some(told) = told else {
-                wishes.into_iter().for_each(|wish| _ = lock(&stores.copies).note(this, wish, None, now));
+                file_selections.into_iter().for_each(|file_selection| _ = lock(&stores.copies).note(this, file_selection, None, now));
                 return (false, outcomes);
             };
-            has_more |= !told.is_empty() && told.len() < wishes.len();
-            for (wish, told) in wishes.into_iter().zip(&told).filter(|(wish, told)| wish.vps == told.vps) {
+            has_more |= !told.is_empty() && told.len() < file_selections.len();
+            for (file_selection, told) in file_selections.into_iter().zip(&told).filter(|(file_selection, told)| file_selection.vps == told.vps) {
                 let is_own =
-                    stores.host.views().compute.vps(wish.vps).is_some_and(|vps| vps.place.host == this);
+                    stores.host.views().compute.vps(file_selection.vps).is_some_and(|vps| vps.place.host == this);
                 let stored = stores
                     .take(other, told)
-                    .and_then(|()| if is_own { stores.cut_calls(wish.vps) } else { Ok(()) });
-                has_more |= lock(&stores.copies).note(this, wish, stored.is_ok().then_some(told), now);
+                    .and_then(|()| if is_own { stores.cut_calls(file_selection.vps) } else { Ok(()) });
+                has_more |= lock(&stores.copies).note(this, file_selection, stored.is_ok().then_some(told), now);
                 outcomes.push(stored);
             }
             (has_more, outcomes)
