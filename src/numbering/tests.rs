@@ -179,9 +179,9 @@ fn only_a_plus_tells_the_home() {
 }
 
 /// A linear congruential generator.
-struct Dice(u64);
+struct Prng(u64);
 
-impl Dice {
+impl Prng {
     fn below(&mut self, most: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % most
@@ -208,14 +208,14 @@ fn countries() -> impl Iterator<Item = &'static Region> {
     Region::codes().flat_map(Region::with_code).filter(|region| region.country.is_some())
 }
 
-fn some_exit(region: &Region, dice: &mut Dice) -> String {
-    dice.number_of(region.exits())
+fn some_exit(region: &Region, prng: &mut Prng) -> String {
+    prng.number_of(region.exits())
 }
 
 #[test]
 fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
     const DRAWS: usize = 6;
-    let mut dice = Dice(118);
+    let mut prng = Prng(118);
     let mut wrong = Vec::new();
     let mut count = 0;
     for region in countries() {
@@ -224,14 +224,14 @@ fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
         let code = region.code();
         for kind in region.ordinary_kinds() {
             let pattern = Pattern::any_of([kind.national_number().as_str()]);
-            for national in [0; DRAWS].map(|_| dice.number_of(&pattern)) {
+            for national in [0; DRAWS].map(|_| prng.number_of(&pattern)) {
                 let starts = [
                     String::new(),
                     region.data.national_prefix().unwrap_or_default().to_owned(),
                     format!("{code}"),
                     format!("+{code}"),
                     format!("00{code}"),
-                    format!("{}{code}", some_exit(region, &mut dice)),
+                    format!("{}{code}", some_exit(region, &mut prng)),
                 ];
                 for dialled in starts.map(|start| start + &national) {
                     count += 1;
@@ -264,17 +264,17 @@ fn a_mobile_number_as_the_library_prints_it_for_its_country_is_at_home() {
 /// them.
 #[test]
 fn no_emergency_number_of_any_region_is_stopped_behind_any_prefix() {
-    let mut dice = Dice(112);
+    let mut prng = Prng(112);
     let mut count = 0;
     for region in countries() {
         let plan = plan(region.data.id(), &[]);
         let prefixes = plan.prefixes(HOME_ONLY);
         for emergency in region::emergency_numbers_of(region.data.id()).chain(["112", "911"]) {
             let starts =
-                ["", "+", "00", "*67", "9", &some_exit(region, &mut dice), &format!("+{}", region.code())];
+                ["", "+", "00", "*67", "9", &some_exit(region, &mut prng), &format!("+{}", region.code())];
             for start in starts {
-                let length = dice.below(13);
-                let dialled = format!("{start}{}{emergency}", dice.digits(length));
+                let length = prng.below(13);
+                let dialled = format!("{start}{}{emergency}", prng.digits(length));
                 let is_ended =
                     matches!(plan.read(&dialled), Reading::Costly(costly) if !costly.may_be_emergency);
                 assert!(

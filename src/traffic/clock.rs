@@ -11,7 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, Socket, Type};
 
-use super::dice::Dice;
+use super::prng::Prng;
 
 /// How long a receiving loop waits before it looks at its stop flag again.
 pub(super) const LOOK_UP: Duration = Duration::from_millis(50);
@@ -27,10 +27,10 @@ pub(super) fn now() -> Timestamp {
 }
 
 /// Dice seeded by the operating system.
-pub(super) fn dice() -> io::Result<Dice> {
+pub(super) fn prng() -> io::Result<Prng> {
     let mut seed = [0; 8];
     getrandom::fill(&mut seed).map_err(|error| io::Error::other(error.to_string()))?;
-    Ok(Dice::new(u64::from_ne_bytes(seed)))
+    Ok(Prng::new(u64::from_ne_bytes(seed)))
 }
 
 /// A bound UDP socket that wakes its reader every [`LOOK_UP`].

@@ -16,7 +16,7 @@
 
 pub mod attackers;
 mod clock;
-pub mod dice;
+pub mod prng;
 pub mod namespaces;
 pub mod phones;
 pub mod probe;

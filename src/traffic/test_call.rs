@@ -100,7 +100,7 @@ fn talk(
     echo_by: Instant,
 ) -> io::Result<TestCall> {
     let server = SocketAddr::new(phone.server().ip(), stream.port);
-    let source = clock::dice()?.roll_32();
+    let source = clock::prng()?.next_u32();
     let began = Instant::now();
     let mut echo = Echo::default();
     let mut number = 0_u16;

@@ -60,9 +60,9 @@ impl Rules {
 }
 
 /// splitmix64: the same steps for the same seed.
-struct Dice(u64);
+struct Prng(u64);
 
-impl Dice {
+impl Prng {
     fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -76,17 +76,17 @@ impl Dice {
 }
 
 /// Runs one command, and applies it to the naive model if it was accepted.
-fn step(world: &mut World, rules: &mut Rules, dice: &mut Dice) -> String {
-    let address: IpAddr = dice.one_of(&ADDRESSES).parse().unwrap();
-    let network: IpNet = dice.one_of(&NETWORKS).parse().unwrap();
-    let on = dice.one_of(&AddressList::ALL);
-    let seconds = dice.one_of(&[None, Some(60), Some(600), Some(6_000)]);
+fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
+    let address: IpAddr = prng.one_of(&ADDRESSES).parse().unwrap();
+    let network: IpNet = prng.one_of(&NETWORKS).parse().unwrap();
+    let on = prng.one_of(&AddressList::ALL);
+    let seconds = prng.one_of(&[None, Some(60), Some(600), Some(6_000)]);
     let end = |world: &World, seconds: Option<u64>| {
         seconds.map_or(Timestamp::MAX, |seconds| {
             world.model.last_accepted_at().after(Duration::from_secs(seconds))
         })
     };
-    match dice.below(8) {
+    match prng.below(8) {
         0 | 1 => {
             let (seconds, note) = (Some(seconds.unwrap_or(60_000)), Text::default());
             let body = CommandBody::BlockAddress { source: address, seconds, note };
@@ -118,7 +118,7 @@ fn step(world: &mut World, rules: &mut Rules, dice: &mut Dice) -> String {
             format!("{} remove {network}", on.name())
         }
         _ => {
-            let seconds = dice.one_of(&[30, 300, 3_000]);
+            let seconds = prng.one_of(&[30, 300, 3_000]);
             world.pass(seconds);
             format!("pass {seconds}")
         }
@@ -145,10 +145,10 @@ fn live(plan: &FirewallPlan, now: Timestamp) -> FirewallPlan {
 #[test]
 fn removing_a_rule_never_disables_another_one() {
     for seed in 0..1_000 {
-        let (mut world, mut rules, mut dice) = (World::new(), Rules::default(), Dice(seed));
+        let (mut world, mut rules, mut prng) = (World::new(), Rules::default(), Prng(seed));
         let mut steps = Vec::new();
         for _ in 0..30 {
-            steps.push(step(&mut world, &mut rules, &mut dice));
+            steps.push(step(&mut world, &mut rules, &mut prng));
             let now = expire(&mut world);
             for text in ADDRESSES {
                 let address = text.parse().unwrap();

@@ -48,7 +48,7 @@ pub fn run(options: &EnumerateOptions, stop: &Stop) -> Result<AttackFigures, Att
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let ends = Ends { source: exchange.source, target: options.target };
     let mut search = Search::default();
-    let unknown_account = exchange.dice.roll_32().to_string();
+    let unknown_account = exchange.prng.next_u32().to_string();
     let ended = search.run(&mut exchange, ends, options, unknown_account)?;
     exchange.finish(ended, |exchange, answer, _| search.receive(exchange, answer))
 }
@@ -92,7 +92,7 @@ impl Search {
     }
 
     fn ask(&mut self, exchange: &mut Exchange, ends: Ends, extension: String) {
-        let attempt = layout::svwar(ends, &extension, &mut exchange.dice);
+        let attempt = layout::svwar(ends, &extension, &mut exchange.prng);
         self.asked.insert(attempt.branch.clone(), extension);
         self.order.push_back(attempt.branch.clone());
         if OPEN_REQUESTS < self.order.len()

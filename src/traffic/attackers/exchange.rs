@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use sip::Message;
 
 use super::super::clock;
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 use super::super::stop::Stop;
 use super::{AttackError, AttackFigures, AttackOptions, Ended, FOUND};
 
@@ -26,7 +26,7 @@ pub(super) struct Exchange {
     socket: UdpSocket,
     /// Where the attack comes from, with the port that was given.
     pub(super) source: SocketAddr,
-    pub(super) dice: Dice,
+    pub(super) prng: Prng,
     options: AttackOptions,
     stop: Stop,
     started: Instant,
@@ -54,7 +54,7 @@ impl Exchange {
         Ok(Self {
             source: socket.local_addr().map_err(bind)?,
             socket,
-            dice: clock::dice().map_err(AttackError::Seed)?,
+            prng: clock::prng().map_err(AttackError::Seed)?,
             options: options.clone(),
             stop: stop.clone(),
             started: now,

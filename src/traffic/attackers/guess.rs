@@ -74,7 +74,7 @@ pub struct GuessOptions {
 /// When the source cannot be used or the socket breaks.
 pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackFigures, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
-    let call_id = exchange.dice.roll_32().to_string();
+    let call_id = exchange.prng.next_u32().to_string();
     let ends = Ends { source: exchange.source, target: options.target };
     let mut guesser = Guesser {
         options,
@@ -126,7 +126,7 @@ impl Guesser<'_> {
     /// The next request; `None` when the words are used up. Without a challenge at hand it asks for
     /// one.
     fn next(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
-        let (account, dice) = (&self.options.account, &mut exchange.dice);
+        let (account, prng) = (&self.options.account, &mut exchange.prng);
         let kept = match self.options.manner {
             Manner::Svcrack | Manner::Fpbx => self.kept.pop(),
             Manner::SvcrackOneNonce => self.kept.last().cloned(),
@@ -135,18 +135,18 @@ impl Guesser<'_> {
             self.serial = self.serial.wrapping_add(1);
             return Some(match self.options.manner {
                 Manner::Svcrack | Manner::SvcrackOneNonce => {
-                    layout::svcrack_first(self.ends, account, &self.call_id, dice)
+                    layout::svcrack_first(self.ends, account, &self.call_id, prng)
                 }
-                Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, None, dice),
+                Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, None, prng),
             });
         };
         let password = self.options.words.word(self.guesses)?;
         let guess = Guess { kept: &kept, password: &password, count: self.guesses + 1 };
         let attempt = match self.options.manner {
             Manner::Svcrack | Manner::SvcrackOneNonce => {
-                layout::svcrack_guess(self.ends, account, &self.call_id, guess, dice)
+                layout::svcrack_guess(self.ends, account, &self.call_id, guess, prng)
             }
-            Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), dice),
+            Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
         };
         self.recent.push_back((attempt.branch.clone(), self.guesses));
         if KEPT < self.recent.len() {

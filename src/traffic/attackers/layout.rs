@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use sip::builder::Request;
 use sip::{Challenge, digest};
 
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 use super::exchange::Attempt;
 
 /// The user agent that SIPVicious sends by default.
@@ -54,12 +54,12 @@ pub(super) struct Ends {
 
 /// SIPVicious' REGISTER without credentials, of svcrack (one Call-ID for a run) or svwar (a new one
 /// each time).
-pub(super) fn svcrack_first(ends: Ends, account: &str, call_id: &str, dice: &mut Dice) -> Attempt {
+pub(super) fn svcrack_first(ends: Ends, account: &str, call_id: &str, prng: &mut Prng) -> Attempt {
     let named = named_with_blank(account, ends);
     sipvicious(
         ends,
         "REGISTER",
-        dice,
+        prng,
         &[
             ("To", named.clone()),
             ("From", format!("{named};tag={FIRST_TAG}")),
@@ -79,15 +79,15 @@ pub(super) fn svcrack_guess(
     account: &str,
     call_id: &str,
     guess: Guess<'_>,
-    dice: &mut Dice,
+    prng: &mut Prng,
 ) -> Attempt {
     let named = named_with_blank(account, ends);
-    let tag = hex_tag(&format!("{account}:{}", guess.password), dice);
-    let credentials = svcrack_credentials(ends, account, guess, dice);
+    let tag = hex_tag(&format!("{account}:{}", guess.password), prng);
+    let credentials = svcrack_credentials(ends, account, guess, prng);
     sipvicious(
         ends,
         "REGISTER",
-        dice,
+        prng,
         &[
             ("To", named.clone()),
             ("From", format!("{named};tag={tag}")),
@@ -102,14 +102,14 @@ pub(super) fn svcrack_guess(
 }
 
 /// svwar's REGISTER: one per extension, no blank between name and address.
-pub(super) fn svwar(ends: Ends, extension: &str, dice: &mut Dice) -> Attempt {
+pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
     let named = format!("\"{extension}\"<{}>", address(extension, ends));
-    let tag = hex_tag(extension, dice);
-    let call_id = dice.roll_32().to_string();
+    let tag = hex_tag(extension, prng);
+    let call_id = prng.next_u32().to_string();
     sipvicious(
         ends,
         "REGISTER",
-        dice,
+        prng,
         &[
             ("To", named.clone()),
             ("From", format!("{named};tag={tag}")),
@@ -123,17 +123,17 @@ pub(super) fn svwar(ends: Ends, extension: &str, dice: &mut Dice) -> Attempt {
 }
 
 /// svmap's OPTIONS: the From tag is the target's own address in hexadecimal.
-pub(super) fn svmap(ends: Ends, dice: &mut Dice) -> Attempt {
+pub(super) fn svmap(ends: Ends, prng: &mut Prng) -> Attempt {
     let victim = match ends.target.ip() {
         IpAddr::V4(address) => address.octets().map(|octet| format!("{octet:02x}")).concat(),
         IpAddr::V6(address) => address.to_string().replace(':', ""),
     };
-    let tag = hex_tag(&format!("{victim}{:04x}", ends.target.port()), dice);
-    let call_id = ((u128::from(dice.roll()) << 16) | u128::from(dice.roll_32() >> 16)).to_string();
+    let tag = hex_tag(&format!("{victim}{:04x}", ends.target.port()), prng);
+    let call_id = ((u128::from(prng.next_u64()) << 16) | u128::from(prng.next_u32() >> 16)).to_string();
     sipvicious(
         ends,
         "OPTIONS",
-        dice,
+        prng,
         &[
             ("To", "\"sipvicious\"<sip:100@1.1.1.1>".to_owned()),
             ("From", format!("\"sipvicious\"<sip:100@1.1.1.1>;tag={tag}")),
@@ -153,11 +153,11 @@ pub(super) fn fpbx(
     account: &str,
     serial: u32,
     guess: Option<Guess<'_>>,
-    dice: &mut Dice,
+    prng: &mut Prng,
 ) -> Attempt {
     let (Ends { source, target }, cseq) = (ends, if guess.is_some() { 2 } else { 1 });
     let (uri, address) = (format!("sip:{}", host(target.ip())), address(account, ends));
-    let branch = format!("z9hG4bK-{:08x}-{serial}-{cseq}", dice.roll_32());
+    let branch = format!("z9hG4bK-{:08x}-{serial}-{cseq}", prng.next_u32());
     let mut request = Request::new("REGISTER", &uri)
         .header("Via", format!("SIP/2.0/UDP {source};branch={branch};rport"))
         .header("From", format!("<{address}>;tag={serial}x{}", source.port()))
@@ -169,7 +169,7 @@ pub(super) fn fpbx(
         .header("User-Agent", "FPBX")
         .header("Expires", "60");
     if let Some(Guess { kept, password, count: _ }) = guess {
-        let cnonce = format!("{:08x}", dice.roll_32());
+        let cnonce = format!("{:08x}", prng.next_u32());
         let answer = digest::Answer {
             username: account,
             password,
@@ -185,10 +185,10 @@ pub(super) fn fpbx(
 
 /// What all requests of SIPVicious share: a Via that names loopback, a decimal branch,
 /// Content-Length before the credentials.
-fn sipvicious(ends: Ends, method: &str, dice: &mut Dice, headers: &[(&str, String)]) -> Attempt {
+fn sipvicious(ends: Ends, method: &str, prng: &mut Prng, headers: &[(&str, String)]) -> Attempt {
     let host = host(ends.target.ip());
     let uri = if method == "REGISTER" { format!("sip:{host}") } else { format!("sip:100@{host}") };
-    let branch = format!("z9hG4bK-{}", dice.roll_32());
+    let branch = format!("z9hG4bK-{}", prng.next_u32());
     let port = ends.source.port();
     let mut text = format!(
         "{method} {uri} SIP/2.0\r\nVia: SIP/2.0/UDP 127.0.0.1:{port};branch={branch};rport\r\nMax-Forwards: 70\r\n"
@@ -202,8 +202,8 @@ fn sipvicious(ends: Ends, method: &str, dice: &mut Dice, headers: &[(&str, Strin
     Attempt { datagram: text.into_bytes(), branch }
 }
 
-fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, dice: &mut Dice) -> String {
-    let (uri, cnonce) = (format!("sip:{}", host(ends.target.ip())), dice.hex_32());
+fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, prng: &mut Prng) -> String {
+    let (uri, cnonce) = (format!("sip:{}", host(ends.target.ip())), prng.hex_32());
     let challenge = guess.kept.challenge();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (realm, nonce) = (text(challenge.realm), text(challenge.nonce));
@@ -226,8 +226,8 @@ fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, dice: &mut D
 }
 
 /// SIPVicious writes what it needs to remember, and a random number, into its tags.
-fn hex_tag(remembered: &str, dice: &mut Dice) -> String {
-    let data = format!("{remembered}\u{1}{}", dice.roll_32());
+fn hex_tag(remembered: &str, prng: &mut Prng) -> String {
+    let data = format!("{remembered}\u{1}{}", prng.next_u32());
     data.bytes().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -30,10 +30,10 @@ fn guess<'a>(kept: &'a Kept, password: &'a str, count: u32) -> Guess<'a> {
 #[test]
 fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
     let kept = kept();
-    let first = svcrack_first(ends(), "1002", "585362028", &mut Dice::new(1));
+    let first = svcrack_first(ends(), "1002", "585362028", &mut Prng::new(1));
     assert_eq!(line(&first, "CSeq"), "CSeq: 1 REGISTER");
     assert_eq!(line(&first, "From"), "From: \"1002\" <sip:1002@198.51.100.10>;tag=3206210844");
-    let twelfth = svcrack_guess(ends(), "1002", "585362028", guess(&kept, "123456", 12), &mut Dice::new(2));
+    let twelfth = svcrack_guess(ends(), "1002", "585362028", guess(&kept, "123456", 12), &mut Prng::new(2));
     assert_eq!(line(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
     assert_eq!(line(&first, "Call-ID"), line(&twelfth, "Call-ID"));
     assert!(unhex(&twelfth).starts_with("1002:123456\u{1}"));
@@ -44,7 +44,7 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
 #[test]
 fn svcracks_headers_stand_in_its_order() {
     let kept = kept();
-    let attempt = svcrack_guess(ends(), "1002", "5", guess(&kept, "x", 1), &mut Dice::new(2));
+    let attempt = svcrack_guess(ends(), "1002", "5", guess(&kept, "x", 1), &mut Prng::new(2));
     let names: Vec<_> = lines(&attempt)
         .iter()
         .filter_map(|line| line.split_once(": ").map(|(name, _)| name.to_owned()))
@@ -70,8 +70,8 @@ fn every_guess_is_right_if_its_password_is() {
     let kept = kept();
     for count in [1, 9, 10, 118] {
         let attempts = [
-            svcrack_guess(ends(), "1002", "5", guess(&kept, "x7", count), &mut Dice::new(2)),
-            fpbx(ends(), "1002", count, Some(guess(&kept, "x7", count)), &mut Dice::new(2)),
+            svcrack_guess(ends(), "1002", "5", guess(&kept, "x7", count), &mut Prng::new(2)),
+            fpbx(ends(), "1002", count, Some(guess(&kept, "x7", count)), &mut Prng::new(2)),
         ];
         for attempt in attempts {
             let message = sip::parse(&attempt.datagram).unwrap();
@@ -86,8 +86,8 @@ fn every_guess_is_right_if_its_password_is() {
 
 #[test]
 fn svwar_asks_for_a_user_per_call_without_a_blank() {
-    let one = svwar(ends(), "100", &mut Dice::new(1));
-    let other = svwar(ends(), "101", &mut Dice::new(2));
+    let one = svwar(ends(), "100", &mut Prng::new(1));
+    let other = svwar(ends(), "101", &mut Prng::new(2));
     assert_eq!(line(&one, "To"), "To: \"100\"<sip:100@198.51.100.10>");
     assert!(unhex(&one).starts_with("100\u{1}"));
     assert_ne!(line(&one, "Call-ID"), line(&other, "Call-ID"));
@@ -96,7 +96,7 @@ fn svwar_asks_for_a_user_per_call_without_a_blank() {
 
 #[test]
 fn svmaps_tag_is_the_targets_address() {
-    let attempt = svmap(ends(), &mut Dice::new(1));
+    let attempt = svmap(ends(), &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@198.51.100.10 SIP/2.0");
     assert_eq!(line(&attempt, "User-Agent"), "User-Agent: friendly-scanner");
     assert!(unhex(&attempt).starts_with("c633640a13c4\u{1}"), "{}", unhex(&attempt));
@@ -106,7 +106,7 @@ fn svmaps_tag_is_the_targets_address() {
         source: "[2001:db8::66]:5060".parse().unwrap(),
         target: "[2001:db8::10]:5060".parse().unwrap(),
     };
-    let attempt = svmap(six, &mut Dice::new(1));
+    let attempt = svmap(six, &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@[2001:db8::10] SIP/2.0");
     assert!(unhex(&attempt).starts_with("2001db81013c4\u{1}"), "{}", unhex(&attempt));
 }
@@ -114,8 +114,8 @@ fn svmaps_tag_is_the_targets_address() {
 #[test]
 fn the_fpbx_agent_keeps_the_rules_of_transactions() {
     let kept = kept();
-    let first = fpbx(ends(), "1001", 4, None, &mut Dice::new(1));
-    let second = fpbx(ends(), "1001", 4, Some(guess(&kept, "x", 9)), &mut Dice::new(1));
+    let first = fpbx(ends(), "1001", 4, None, &mut Prng::new(1));
+    let second = fpbx(ends(), "1001", 4, Some(guess(&kept, "x", 9)), &mut Prng::new(1));
     assert_eq!(
         (line(&first, "CSeq"), line(&second, "CSeq")),
         ("CSeq: 1 REGISTER".into(), "CSeq: 2 REGISTER".into())

@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use sip::Message;
 use sip::builder::{Request, Response};
 
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
 use super::super::wire::{text, values};
@@ -49,7 +49,7 @@ pub(super) struct Line {
     /// The numbers that it dials; none if it only answers.
     numbers: std::iter::Cycle<Range<u32>>,
     next_call: Timestamp,
-    dice: Dice,
+    prng: Prng,
     dialog: Dialog,
     question: Option<Question>,
     voice: Option<Voice>,
@@ -86,14 +86,14 @@ struct Voice {
 }
 
 impl Line {
-    pub(super) fn new(phone: PhoneOptions, plan: Calls, audio: SocketAddr, dice: Dice) -> Self {
+    pub(super) fn new(phone: PhoneOptions, plan: Calls, audio: SocketAddr, prng: Prng) -> Self {
         Self {
             phone,
             plan,
             audio,
             numbers: (0..0).cycle(),
             next_call: Timestamp::ZERO,
-            dice,
+            prng,
             dialog: Dialog::default(),
             question: None,
             voice: None,
@@ -128,7 +128,7 @@ impl Line {
             return is_caller.then(|| self.ask("BYE", None, now));
         }
         let packet = self.voice.as_mut().filter(|voice| voice.next <= now)?.speak();
-        (self.plan.loss_percent <= self.dice.roll_32() % 100).then_some(packet)
+        (self.plan.loss_percent <= self.prng.next_u32() % 100).then_some(packet)
     }
 
     /// Takes a datagram and gives those to send. `None`: it is not about a call.
@@ -153,7 +153,7 @@ impl Line {
     fn dial(&mut self, now: Timestamp) -> Option<Outgoing> {
         let target = format!("sip:{}@{}", self.numbers.next()?, self.phone.domain);
         self.dialog =
-            Dialog { id: self.dice.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() };
+            Dialog { id: self.prng.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() };
         Some(self.ask("INVITE", None, now))
     }
 
@@ -183,14 +183,14 @@ impl Line {
             self.dialog.target = text(response.contact().map(|contact| contact.uri));
             self.dialog.routes = values(response, "Record-Route").into_iter().rev().collect();
             // Only the ACK of a refusal belongs to the transaction of its INVITE.
-            self.dialog.branch = self.dice.roll();
+            self.dialog.branch = self.prng.next_u64();
             self.talk(response, now, self.plan.talk);
         }
         let mut out = vec![Outgoing::Sip(self.request("ACK").build())];
         if let Some(challenge) = response.challenge().filter(|_| self.dialog.cseq == 1) {
             let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
             let proof =
-                Nonce::of(&challenge).answer(&self.phone, ("INVITE", &self.dialog.target), &mut self.dice);
+                Nonce::of(&challenge).answer(&self.phone, ("INVITE", &self.dialog.target), &mut self.prng);
             self.dialog.to = format!("<{}>", self.dialog.target);
             out.push(self.ask("INVITE", Some((name, proof)), now));
         }
@@ -198,14 +198,14 @@ impl Line {
     }
 
     fn talk(&mut self, other: &Message<'_>, now: Timestamp, time: Duration) {
-        let (source, until) = (self.dice.roll_32(), now.after(time));
+        let (source, until) = (self.prng.next_u32(), now.after(time));
         let next = now.after(PACKET_TIME);
         self.voice = sdp::audio_port(other).map(|port| Voice { port, source, packets: 0, next, until });
     }
 
     fn ask(&mut self, method: &str, credentials: Option<(&str, String)>, now: Timestamp) -> Outgoing {
         self.dialog.cseq += 1;
-        self.dialog.branch = self.dice.roll();
+        self.dialog.branch = self.prng.next_u64();
         let mut request = self.request(method);
         if let Some((name, value)) = credentials {
             request = request.header(name, value);

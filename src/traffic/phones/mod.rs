@@ -21,7 +21,7 @@ use sip::builder::{Request, Response};
 use sip::{Challenge, Message, digest};
 
 pub use self::line::Calls;
-use super::dice::Dice;
+use super::prng::Prng;
 
 /// First wait for an answer (RFC 3261, T1); it doubles with each repetition.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
@@ -70,7 +70,7 @@ pub struct PhoneFigures {
 #[derive(Debug)]
 pub struct Phone {
     options: PhoneOptions,
-    dice: Dice,
+    prng: Prng,
     call_id: String,
     cseq: u32,
     nonce: Option<Nonce>,
@@ -116,12 +116,12 @@ enum Proof {
 
 impl Phone {
     /// A phone whose first registration is due at `first`.
-    pub fn new(options: PhoneOptions, mut dice: Dice, first: Timestamp) -> Self {
+    pub fn new(options: PhoneOptions, mut prng: Prng, first: Timestamp) -> Self {
         Self {
-            call_id: format!("{:08x}@{}", dice.roll_32(), options.contact.ip()),
+            call_id: format!("{:08x}@{}", prng.next_u32(), options.contact.ip()),
             next_keep_alive: options.keep_alive.map(|every| first.after(every)),
             options,
-            dice,
+            prng,
             cseq: 0,
             nonce: None,
             state: State::Waiting { until: first },
@@ -227,12 +227,12 @@ impl Phone {
     fn ask(&mut self, proof: Proof, now: Timestamp) -> Vec<u8> {
         self.cseq += 1;
         let PhoneOptions { account, domain, contact, interval, .. } = &self.options;
-        let branch = format!("z9hG4bK{:08x}", self.dice.roll_32());
+        let branch = format!("z9hG4bK{:08x}", self.prng.next_u32());
         let uri = format!("sip:{domain}");
         let aor = format!("<sip:{account}@{domain}>");
         let mut request = Request::new("REGISTER", &uri)
             .header("Via", format!("SIP/2.0/UDP {contact};branch={branch};rport"))
-            .header("From", format!("{aor};tag={:08x}", self.dice.roll_32()))
+            .header("From", format!("{aor};tag={:08x}", self.prng.next_u32()))
             .header("To", &aor)
             .header("Call-ID", &self.call_id)
             .header("CSeq", format!("{} REGISTER", self.cseq))
@@ -243,7 +243,7 @@ impl Phone {
             .header("Expires", (interval.as_secs() * 2).max(60).to_string());
         if let Some(nonce) = &mut self.nonce {
             request = request
-                .header("Authorization", nonce.answer(&self.options, ("REGISTER", &uri), &mut self.dice));
+                .header("Authorization", nonce.answer(&self.options, ("REGISTER", &uri), &mut self.prng));
         }
         let datagram = request.build();
         let again_at = now.after(FIRST_WAIT);
@@ -262,7 +262,7 @@ impl Nonce {
         }
     }
 
-    fn answer(&mut self, options: &PhoneOptions, (method, uri): (&str, &str), dice: &mut Dice) -> String {
+    fn answer(&mut self, options: &PhoneOptions, (method, uri): (&str, &str), prng: &mut Prng) -> String {
         self.used += 1;
         let challenge = Challenge {
             realm: &self.realm,
@@ -276,7 +276,7 @@ impl Nonce {
             method,
             uri,
             nc: self.used,
-            cnonce: &format!("{:08x}", dice.roll_32()),
+            cnonce: &format!("{:08x}", prng.next_u32()),
         };
         digest::authorization(&challenge, &answer)
     }
@@ -314,12 +314,12 @@ mod tests {
             interval: Duration::from_secs(60),
             keep_alive: None,
         };
-        Phone::new(options, Dice::new(3), START)
+        Phone::new(options, Prng::new(3), START)
     }
 
     fn registrar(nonce_lifetime: Duration) -> Registrar {
         let accounts = numbered_accounts(1001, 1);
-        Registrar::new(RegistrarOptions { accounts, nonce_lifetime, ..Default::default() }, Dice::new(4))
+        Registrar::new(RegistrarOptions { accounts, nonce_lifetime, ..Default::default() }, Prng::new(4))
     }
 
     /// Lets both talk until the phone has nothing to say, and gives the answers' first lines.

@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::super::clock;
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 use super::super::registrar::password_of;
 use super::super::stop::Stop;
 use super::line::{Calls, Line, Outgoing};
@@ -184,7 +184,7 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<Seat>, Off
     if PHONES < options.phones {
         return Err(OfficeError::Phones(options.phones));
     }
-    let (mut dice, now) = (clock::dice().map_err(OfficeError::Seed)?, clock::now());
+    let (mut prng, now) = (clock::prng().map_err(OfficeError::Seed)?, clock::now());
     let seat = |index: u32| {
         let port = if options.first_port == 0 { 0 } else { options.first_port.saturating_add(index as u16) };
         let asked = SocketAddr::new(options.address, port);
@@ -203,22 +203,22 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<Seat>, Off
         let first = now.after(options.spread.mul_f64(f64::from(index) / f64::from(options.phones)));
         let own = calls.map(|calls| Calls { loss_percent: calls.loss_percent * (index % 2), ..calls });
         let mut handset =
-            own.map(|calls| Handset::open(&settings, calls, dice.fork())).transpose().map_err(bind)?;
+            own.map(|calls| Handset::open(&settings, calls, prng.fork())).transpose().map_err(bind)?;
         if let Some(handset) = handset.as_mut().filter(|_| index == 0) {
             let number = |index| options.first_account.saturating_add(index);
             handset.line.call(number(1)..number(options.phones), now.after(options.spread));
         }
-        let phone = Mutex::new(Phone::new(settings, dice.fork(), first));
+        let phone = Mutex::new(Phone::new(settings, prng.fork(), first));
         Ok(Seat { local, socket, phone, handset: handset.map(Mutex::new) })
     };
     (0..options.phones).map(seat).collect()
 }
 
 impl Handset {
-    fn open(phone: &PhoneOptions, calls: Calls, dice: Dice) -> io::Result<Self> {
+    fn open(phone: &PhoneOptions, calls: Calls, prng: Prng) -> io::Result<Self> {
         let audio = UdpSocket::bind((phone.contact.ip(), 0))?;
         audio.set_nonblocking(true)?;
-        Ok(Self { line: Line::new(phone.clone(), calls, audio.local_addr()?, dice), audio, heard: 0 })
+        Ok(Self { line: Line::new(phone.clone(), calls, audio.local_addr()?, prng), audio, heard: 0 })
     }
 
     /// What the kernel refuses is lost, as on the wire.

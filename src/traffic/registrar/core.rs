@@ -22,7 +22,7 @@ use log_format::time::Timestamp;
 use sip::builder::{Request, Response};
 use sip::{Credentials, Message, digest};
 
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
 use super::{ACCOUNTS, Incident, RegistrarFigures, RegistrarOptions, UnknownUser, WrongPassword};
@@ -46,7 +46,7 @@ pub struct Registrar {
     bindings: BTreeMap<String, BTreeMap<String, Binding>>,
     rejections: BTreeMap<IpAddr, u64>,
     figures: RegistrarFigures,
-    dice: Dice,
+    prng: Prng,
     next_qualify: Timestamp,
 }
 
@@ -102,7 +102,7 @@ enum Verdict {
 
 impl Registrar {
     /// A registrar without bindings.
-    pub fn new(mut options: RegistrarOptions, dice: Dice) -> Self {
+    pub fn new(mut options: RegistrarOptions, prng: Prng) -> Self {
         while ACCOUNTS < options.accounts.len() {
             options.accounts.pop_last();
         }
@@ -112,7 +112,7 @@ impl Registrar {
             bindings: BTreeMap::new(),
             rejections: BTreeMap::new(),
             figures: RegistrarFigures::default(),
-            dice,
+            prng,
             next_qualify: Timestamp::ZERO,
         }
     }
@@ -171,9 +171,9 @@ impl Registrar {
             return Vec::new();
         }
         self.next_qualify = now.after(every);
-        let dice = &mut self.dice;
+        let prng = &mut self.prng;
         let bound = self.bindings.values().flatten();
-        bound.map(|(contact, binding)| qualify(contact, *binding, dice)).collect()
+        bound.map(|(contact, binding)| qualify(contact, *binding, prng)).collect()
     }
 
     fn options(&mut self, message: &Message<'_>) -> Handled {
@@ -315,7 +315,7 @@ impl Registrar {
     }
 
     fn challenge(&mut self, message: &Message<'_>, extra: &str, now: Timestamp) -> Response {
-        let (realm, nonce) = (&self.options.realm, self.nonces.give(&mut self.dice, now));
+        let (realm, nonce) = (&self.options.realm, self.nonces.give(&mut self.prng, now));
         let value =
             format!("Digest realm=\"{realm}\", nonce=\"{nonce}\", qop=\"auth\", algorithm=MD5{extra}");
         let (status, reason, header) = if message.method() == Some(b"INVITE") {
@@ -338,14 +338,14 @@ fn plain(message: &Message<'_>, status: u16, reason: &str) -> Handled {
 }
 
 /// Asks a phone whether it is alive, as PBXs do to keep a NAT's door open.
-fn qualify(contact: &str, binding: Binding, dice: &mut Dice) -> OwnRequest {
+fn qualify(contact: &str, binding: Binding, prng: &mut Prng) -> OwnRequest {
     let Binding { source: target, local, until: _ } = binding;
     let datagram = Request::new("OPTIONS", contact)
-        .header("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{:016x};rport", dice.roll()))
+        .header("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{:016x};rport", prng.next_u64()))
         .header("Max-Forwards", "70")
-        .header("From", format!("<sip:ping@{local}>;tag={:08x}", dice.roll_32()))
+        .header("From", format!("<sip:ping@{local}>;tag={:08x}", prng.next_u32()))
         .header("To", format!("<{contact}>"))
-        .header("Call-ID", dice.hex_32())
+        .header("Call-ID", prng.hex_32())
         .header("CSeq", "1 OPTIONS")
         .header("User-Agent", SERVER)
         .build();

@@ -17,7 +17,7 @@ impl Desk {
         };
         change(&mut options);
         Self {
-            registrar: Registrar::new(options, Dice::new(7)),
+            registrar: Registrar::new(options, Prng::new(7)),
             now: Timestamp::from_seconds(1_000),
             cseq: 0,
         }

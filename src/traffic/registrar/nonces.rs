@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-use super::super::dice::Dice;
+use super::super::prng::Prng;
 
 /// Nonces remembered: half a minute of the fastest guesser known (2,249 a second). The oldest is
 /// forgotten first, and then counts as stale, as after a restart.
@@ -34,8 +34,8 @@ impl Nonces {
     }
 
     /// A nonce that was not used before.
-    pub(super) fn give(&mut self, dice: &mut Dice, now: Timestamp) -> String {
-        let nonce = dice.hex_32();
+    pub(super) fn give(&mut self, prng: &mut Prng, now: Timestamp) -> String {
+        let nonce = prng.hex_32();
         self.expiry.insert(nonce.clone(), now.after(self.lifetime));
         self.order.push_back(nonce.clone());
         if NONCES < self.order.len()
@@ -60,10 +60,10 @@ mod tests {
 
     #[test]
     fn a_nonce_ages_and_a_stranger_is_stale() {
-        let (mut nonces, mut dice) = (Nonces::new(Duration::from_secs(5)), Dice::new(1));
+        let (mut nonces, mut prng) = (Nonces::new(Duration::from_secs(5)), Prng::new(1));
         let start = Timestamp::from_seconds(100);
-        let nonce = nonces.give(&mut dice, start);
-        assert_ne!(nonce, nonces.give(&mut dice, start));
+        let nonce = nonces.give(&mut prng, start);
+        assert_ne!(nonce, nonces.give(&mut prng, start));
         assert_eq!(nonces.standing(&nonce, start.after(Duration::from_secs(4))), NonceState::Fresh);
         assert_eq!(nonces.standing(&nonce, start.after(Duration::from_secs(5))), NonceState::Stale);
         assert_eq!(nonces.standing("stranger", start), NonceState::Stale);
@@ -71,11 +71,11 @@ mod tests {
 
     #[test]
     fn the_oldest_is_forgotten_when_the_table_is_full() {
-        let (mut nonces, mut dice) = (Nonces::new(Duration::from_secs(5)), Dice::new(1));
-        let first = nonces.give(&mut dice, Timestamp::ZERO);
-        let second = nonces.give(&mut dice, Timestamp::ZERO);
+        let (mut nonces, mut prng) = (Nonces::new(Duration::from_secs(5)), Prng::new(1));
+        let first = nonces.give(&mut prng, Timestamp::ZERO);
+        let second = nonces.give(&mut prng, Timestamp::ZERO);
         for _ in 1..NONCES {
-            nonces.give(&mut dice, Timestamp::ZERO);
+            nonces.give(&mut prng, Timestamp::ZERO);
         }
         assert_eq!(nonces.standing(&first, Timestamp::ZERO), NonceState::Stale);
         assert_eq!(nonces.standing(&second, Timestamp::ZERO), NonceState::Fresh);

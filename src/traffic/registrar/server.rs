@@ -104,7 +104,7 @@ impl Server {
     }
 
     fn new(ports: Vec<Port>, options: RegistrarOptions, tap: Option<Tap>) -> Result<Self, ServerError> {
-        let registrar = Registrar::new(options, clock::dice().map_err(ServerError::Seed)?);
+        let registrar = Registrar::new(options, clock::prng().map_err(ServerError::Seed)?);
         Ok(Self { ports, registrar: Mutex::new(registrar), tap })
     }
 

@@ -8,7 +8,7 @@ use sip::builder::{Request, Response};
 use sip::{Message, digest};
 
 use super::{Caller, receive, send};
-use crate::dice::Dice;
+use crate::prng::Prng;
 use crate::wire::{text, values};
 use crate::{clock, sdp};
 
@@ -25,7 +25,7 @@ pub(super) struct UserAgent<'a> {
     audio: SocketAddr,
     user: &'a str,
     domain: String,
-    dice: Dice,
+    prng: Prng,
     /// Its registration has one Call-ID, so that the registrar knows it again at its end.
     registration: Dialog,
 }
@@ -61,18 +61,18 @@ impl<'a> UserAgent<'a> {
     pub(super) fn new(caller: &'a Caller<'a>, audio: SocketAddr) -> io::Result<Self> {
         let socket = clock::udp(SocketAddr::new(caller.from, 0))?;
         let own = socket.local_addr()?;
-        let mut dice = clock::dice()?;
+        let mut prng = clock::prng()?;
         let (user, domain) = match caller.account.split_once('@') {
             Some((user, domain)) => (user, domain.to_owned()),
             None => (caller.account, host_of(caller.server)),
         };
         let registration = Dialog {
-            id: dice.hex_32(),
+            id: prng.hex_32(),
             to: format!("<sip:{user}@{domain}>"),
             target: format!("sip:{domain}"),
             ..Dialog::default()
         };
-        Ok(Self { caller, socket, own, audio, user, domain, dice, registration })
+        Ok(Self { caller, socket, own, audio, user, domain, prng, registration })
     }
 
     pub(super) const fn server(&self) -> SocketAddr {
@@ -92,7 +92,7 @@ impl<'a> UserAgent<'a> {
 
     pub(super) fn dialog_with_echo(&mut self) -> Dialog {
         let target = format!("sip:{}@{}", self.caller.echo_number.replace('#', "%23"), self.domain);
-        Dialog { id: self.dice.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() }
+        Dialog { id: self.prng.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() }
     }
 
     pub(super) fn invite(&mut self, dialog: &mut Dialog, limit: Duration) -> io::Result<Option<Answer>> {
@@ -136,7 +136,7 @@ impl<'a> UserAgent<'a> {
         let mut credentials: Option<(&str, String)> = None;
         loop {
             dialog.cseq += 1;
-            dialog.branch = self.dice.roll();
+            dialog.branch = self.prng.next_u64();
             let mut request = complete(self.request(dialog, method));
             if let Some((name, value)) = &credentials {
                 request = request.header(name, value);
@@ -209,7 +209,7 @@ impl<'a> UserAgent<'a> {
             dialog.target = text(Some(contact.uri));
         }
         dialog.routes = values(response, "Record-Route").into_iter().rev().collect();
-        dialog.branch = self.dice.roll();
+        dialog.branch = self.prng.next_u64();
         let ack = self.request(dialog, "ACK").build();
         self.send(dialog.ack.insert(ack))
     }
@@ -244,7 +244,7 @@ impl<'a> UserAgent<'a> {
         let challenge = response
             .all_challenges()
             .find(|challenge| challenge.algorithm.is_none_or(|name| name.eq_ignore_ascii_case(b"MD5")))?;
-        let cnonce = self.dice.hex_32();
+        let cnonce = self.prng.hex_32();
         let password = self.caller.password;
         let answer = digest::Answer { username: self.user, password, method, uri, nc: 1, cnonce: &cnonce };
         let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };

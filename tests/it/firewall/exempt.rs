@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use actuators::firewall::{Change, Desired, Firewall};
 use ipnet::IpNet;
-use traffic::dice::Dice;
+use traffic::prng::Prng;
 
 use super::world::{THERE, WIRE, isolated, on_devices};
 use super::{HOUR, NOW, allow, deny};
@@ -14,15 +14,15 @@ use super::{HOUR, NOW, allow, deny};
 const HISTORIES: u64 = 40;
 const CHANGES: usize = 40;
 
-fn one_of<'a>(dice: &mut Dice, of: &[&'a str]) -> &'a str {
-    of[dice.roll() as usize % of.len()]
+fn one_of<'a>(prng: &mut Prng, of: &[&'a str]) -> &'a str {
+    of[prng.next_u64() as usize % of.len()]
 }
 
-fn random_change(dice: &mut Dice) -> Change {
+fn random_change(prng: &mut Prng) -> Change {
     let networks = ["10.77.0.0/16", "10.77.0.0/30", "0.0.0.0/0", "fd77::/64", "fd77::2/127", "::/0"];
-    let address: IpAddr = one_of(dice, &THERE).parse().unwrap();
-    let (network, lasts) = (one_of(dice, &networks), HOUR);
-    match dice.roll() % 12 {
+    let address: IpAddr = one_of(prng, &THERE).parse().unwrap();
+    let (network, lasts) = (one_of(prng, &networks), HOUR);
+    match prng.next_u64() % 12 {
         0 => Change::Block { address, lasts },
         1 => Change::SoftBlock { address, lasts },
         2 => Change::Provisional { address, lasts },
@@ -49,14 +49,14 @@ fn exempt_addresses_get_through_after_any_changes() {
             everywhere.iter().map(|(first, last)| (first.parse().unwrap(), last.parse().unwrap())),
         );
         for seed in 0..HISTORIES {
-            let mut dice = Dice::new(seed);
-            let exempt = [one_of(&mut dice, &THERE), one_of(&mut dice, &THERE)];
+            let mut prng = Prng::new(seed);
+            let exempt = [one_of(&mut prng, &THERE), one_of(&mut prng, &THERE)];
             let never_block: BTreeSet<IpNet> =
                 exempt.map(|address| IpNet::from(address.parse::<IpAddr>().unwrap())).into();
             firewall.converge(&Desired { never_block, ..Desired::default() }, NOW).unwrap();
             while firewall.step_countries().unwrap() != 0 {}
-            let changes: Vec<Change> = (0..CHANGES).map(|_| random_change(&mut dice)).collect();
-            for some in changes.chunks(1 + dice.roll() as usize % CHANGES) {
+            let changes: Vec<Change> = (0..CHANGES).map(|_| random_change(&mut prng)).collect();
+            for some in changes.chunks(1 + prng.next_u64() as usize % CHANGES) {
                 firewall.apply(some, NOW).unwrap();
             }
             for address in exempt {

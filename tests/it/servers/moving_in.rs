@@ -85,7 +85,7 @@ struct Machine {
     folder: Scratch,
     /// Its root, as this process reaches it.
     root: PathBuf,
-    dice: TestRng,
+    prng: TestRng,
     /// No name is used twice.
     last_number: u32,
 }
@@ -97,9 +97,9 @@ impl Machine {
         shell.args(["--mount", "--net", "sh", "-ec", MAKE_MACHINE]).current_dir(folder.path());
         let mut shell = KilledOnDrop(shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
         let id = BufReader::new(shell.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
+        let prng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
         let root = PathBuf::from(format!("/proc/{id}/cwd"));
-        let machine = Self { _namespaces: shell, folder, root, dice, last_number: 0 };
+        let machine = Self { _namespaces: shell, folder, root, prng, last_number: 0 };
         let inside = format!("nsenter --target {id} --mount --net --wd chroot . /bin/sh -c");
         fs::write(machine.ssh(), format!("#!/bin/sh\nexec {inside} \"$2\"\n")).unwrap();
         fs::set_permissions(machine.ssh(), Permissions::from_mode(0o755)).unwrap();
@@ -129,7 +129,7 @@ impl Machine {
     }
 
     fn below(&mut self, limit: usize) -> usize {
-        self.dice.next_u32() as usize % limit
+        self.prng.next_u32() as usize % limit
     }
 
     fn one_of<T: Clone>(&mut self, all: &[T]) -> T {
@@ -164,7 +164,7 @@ impl Machine {
             4 => mknodat(CWD, path, FileType::Fifo, Mode::RUSR, 0).unwrap(),
             _ => {
                 let hole = self.one_of(&[0, 0, 70_000]);
-                File::create(path).unwrap().write_all_at(&self.dice.next_u64().to_le_bytes(), hole).unwrap();
+                File::create(path).unwrap().write_all_at(&self.prng.next_u64().to_le_bytes(), hole).unwrap();
             }
         }
     }
@@ -190,7 +190,7 @@ impl Machine {
             // Only the time of its inode shows this change.
             5 if state.is_file() => {
                 let file = File::options().write(true).open(path).unwrap();
-                file.write_all_at(&self.dice.next_u32().to_le_bytes(), 0).unwrap();
+                file.write_all_at(&self.prng.next_u32().to_le_bytes(), 0).unwrap();
                 file.set_modified(state.modified().unwrap()).unwrap();
             }
             6 | 7 if has_attributes => {

@@ -6,7 +6,7 @@ use projections::cluster_view::ClusterView;
 use projections::read::Hosting;
 use projections::readiness::{GapKind, Readiness};
 
-use super::recovery::Dice;
+use super::recovery::Prng;
 use super::*;
 
 const SEEDS: u64 = 24;
@@ -53,9 +53,9 @@ impl Cluster {
     }
 
     /// Adds a feed, a dataset, a site or a job. `targets` are the places that a job can copy to.
-    fn add_anything(&mut self, dice: &mut Dice, number: u8, targets: &mut Vec<Destination>) {
+    fn add_anything(&mut self, prng: &mut Prng, number: u8, targets: &mut Vec<Destination>) {
         let name = format!("added{number}");
-        match dice.below(8) {
+        match prng.below(8) {
             0 => self.order(CommandBody::Feed(FeedEvent::Subscribed(FeedSubscribed {
                 feed: Text::new(name.as_bytes()),
                 url: Text::new(format!("https://lists.example.net/{name}").as_bytes()),
@@ -65,7 +65,7 @@ impl Cluster {
             }))),
             1 => {
                 targets.push(Destination::Dataset(name.clone()));
-                let place = main_pool(dice.pick(&[ONE, TWO, THREE]));
+                let place = main_pool(prng.pick(&[ONE, TWO, THREE]));
                 let dataset = Dataset { name, place, retention: last(1), is_checked: false };
                 self.grant(ComputeCommand::AddDataset(dataset));
             }
@@ -77,27 +77,27 @@ impl Cluster {
                 self.ask_remote(RemoteCommand::AddSite(name, pairing)).unwrap();
             }
             _ => {
-                let destination = dice.pick(targets.as_slice());
-                self.add_any_job(dice, name, destination);
+                let destination = prng.pick(targets.as_slice());
+                self.add_any_job(prng, name, destination);
             }
         }
     }
 
-    fn add_any_job(&mut self, dice: &mut Dice, name: String, destination: Destination) {
+    fn add_any_job(&mut self, prng: &mut Prng, name: String, destination: Destination) {
         let selections =
             [Selection::All, Selection::Partition(SYSTEM.to_owned()), Selection::Listed(vec![self.pbx])];
         let schedule = Schedule {
             name,
             destination,
-            selection: dice.pick(&selections),
-            is_enabled: dice.pick(&[true, false]),
-            cycle_minutes: dice.pick(&[1, 60, 240, 1_440]),
+            selection: prng.pick(&selections),
+            is_enabled: prng.pick(&[true, false]),
+            cycle_minutes: prng.pick(&[1, 60, 240, 1_440]),
             start_minute: 0,
             ..geo(1)
         };
         if schedule.destination.is_host() {
-            let mode = dice.pick(&FailoverMode::ALL);
-            self.grant(replication(schedule, true, mode, dice.pick(&[None, Some(60)])));
+            let mode = prng.pick(&FailoverMode::ALL);
+            self.grant(replication(schedule, true, mode, prng.pick(&[None, Some(60)])));
         } else {
             self.grant(ComputeCommand::add_schedule(schedule));
         }
@@ -118,14 +118,14 @@ impl Cluster {
 #[test]
 fn no_job_dataset_feed_or_site_makes_the_line_of_a_server_worse() {
     for seed in 0..SEEDS {
-        let mut dice = Dice(seed);
+        let mut prng = Prng(seed);
         let mut cluster = Cluster::safe_and_backed_up();
         let mut targets = Vec::from([ONE, TWO, THREE].map(|host| Destination::Host(host, 1)));
         targets.extend([Destination::AnyHost(1), Destination::Dataset("vault".to_owned())]);
         for number in 1..=ADDITIONS {
             let before = cluster.lines();
             assert_eq!(before.len(), 3);
-            cluster.add_anything(&mut dice, number, &mut targets);
+            cluster.add_anything(&mut prng, number, &mut targets);
             cluster.expect_no_worse_than(&before, seed);
             cluster.world.pass(ROUND_SECONDS);
             // A server has one copy at a time, so some begin only when the first ones have ended.

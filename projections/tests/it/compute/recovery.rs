@@ -69,9 +69,9 @@ const LOST: &[&str] = &[
 ];
 
 /// `SplitMix64`.
-pub(super) struct Dice(pub(super) u64);
+pub(super) struct Prng(pub(super) u64);
 
-impl Dice {
+impl Prng {
     pub(super) fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -92,41 +92,41 @@ impl Dice {
     }
 }
 
-fn about_customer(dice: &mut Dice, state: &Compute, name: &str) -> PartitionCommand {
+fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> PartitionCommand {
     let removal = state.kept_customers().rfind(|kept| kept.name == name).map(|kept| kept.removed_at);
-    match (dice.below(12), removal) {
+    match (prng.below(12), removal) {
         (0..=2, Some(at)) => PartitionCommand::Undelete(at, None),
         (3, Some(at)) => PartitionCommand::Purge(Some(at)),
         (0 | 4, _) => PartitionCommand::Remove,
         (1 | 5, _) => PartitionCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => PartitionCommand::Resume,
-        (7, _) => PartitionCommand::SetLimits(vec![VpsOption::Processes(500 * u32::from(dice.small()))]),
-        (8, _) => PartitionCommand::Delist(AddressList::Deny, vec![dice.network()]),
+        (7, _) => PartitionCommand::SetLimits(vec![VpsOption::Processes(500 * u32::from(prng.small()))]),
+        (8, _) => PartitionCommand::Delist(AddressList::Deny, vec![prng.network()]),
         (9, _) => PartitionCommand::Describe(DescriptionChange {
-            note: Some(format!("note {}", dice.small())),
+            note: Some(format!("note {}", prng.small())),
             ..DescriptionChange::default()
         }),
         _ => PartitionCommand::List {
             list: AddressList::Deny,
-            networks: vec![dice.network()],
+            networks: vec![prng.network()],
             seconds: Some(900 * DAY),
             note: Text::new(b"scanner"),
         },
     }
 }
 
-fn about_hosting(dice: &mut Dice, cluster: &Cluster, customer: String) -> ComputeCommand {
-    let number = dice.small();
+fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> ComputeCommand {
+    let number = prng.small();
     let job = format!("job{number}");
-    let selection = dice.pick(&[
+    let selection = prng.pick(&[
         Selection::All,
         Selection::Partition(customer.clone()),
         Selection::Listed(vec![cluster.pbx]),
     ]);
     let schedule = Schedule { name: job.clone(), selection, is_enabled: number != 1, ..geo(2) };
     let is_new = cluster.state().plan(&job).is_none();
-    let mode = dice.pick(&[FailoverMode::Manual, FailoverMode::Automatic, FailoverMode::Forced]);
-    match dice.below(14) {
+    let mode = prng.pick(&[FailoverMode::Manual, FailoverMode::Automatic, FailoverMode::Forced]);
+    match prng.below(14) {
         0 | 1 => replication(
             Schedule { destination: Destination::AnyHost(2), ..schedule },
             is_new,
@@ -147,7 +147,7 @@ fn about_hosting(dice: &mut Dice, cluster: &Cluster, customer: String) -> Comput
         6 => ComputeCommand::RemoveNetwork(format!("net{number}")),
         7 => ComputeCommand::SetQuotas(customer, vec![(Resource::Disk, Some(u64::from(number) << 40))]),
         8 => ComputeCommand::SetOverbooking(100 + u32::from(number)),
-        9 => ComputeCommand::SetBillingZone(dice.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
+        9 => ComputeCommand::SetBillingZone(prng.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
         10 => {
             ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..super::defaults::all_off() })
         }
@@ -168,9 +168,9 @@ fn about_hosting(dice: &mut Dice, cluster: &Cluster, customer: String) -> Comput
     }
 }
 
-fn random_command(dice: &mut Dice, cluster: &Cluster) -> CommandBody {
-    let customer = dice.pick(&CUSTOMERS).to_owned();
-    let number = dice.small();
+fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
+    let customer = prng.pick(&CUSTOMERS).to_owned();
+    let number = prng.small();
     let profile = Profile {
         email: format!("user{number}@example.net"),
         role: "partition-admin".to_owned(),
@@ -178,30 +178,30 @@ fn random_command(dice: &mut Dice, cluster: &Cluster) -> CommandBody {
         ..Profile::default()
     };
     let user = UserId::new([number; 16]);
-    match dice.below(24) {
+    match prng.below(24) {
         0 | 1 => CommandBody::account(PartitionCreated { partition: customer }),
         2 => CommandBody::account(UserCreated { user, profile, password: None, link: None }),
         3 => CommandBody::account(UserRemoved { user: profile.person(user) }),
-        4 => list(dice.pick(&[AddressList::Allow, AddressList::Deny]), dice.network(), None, b"office"),
-        5 => CommandBody::DelistNetworks { list: AddressList::Deny, networks: vec![dice.network()] },
+        4 => list(prng.pick(&[AddressList::Allow, AddressList::Deny]), prng.network(), None, b"office"),
+        5 => CommandBody::DelistNetworks { list: AddressList::Deny, networks: vec![prng.network()] },
         6 => CommandBody::account(AuditRetentionSet { days: Some(1_000 + u32::from(number)), before: None }),
         7..=14 => {
-            let command = about_customer(dice, cluster.state(), &customer);
+            let command = about_customer(prng, cluster.state(), &customer);
             CommandBody::compute(ComputeCommand::Partition(customer, command))
         }
-        _ => CommandBody::compute(about_hosting(dice, cluster, customer)),
+        _ => CommandBody::compute(about_hosting(prng, cluster, customer)),
     }
 }
 
 impl Cluster {
     fn random(seed: u64) -> Self {
-        let mut dice = Dice(seed);
+        let mut prng = Prng(seed);
         let mut cluster = Self::new();
         let choice =
             RetentionChange { message_days: Some(7), summary_days: Some(30), ..RetentionChange::default() };
         cluster.grant(ComputeCommand::KeepCalls(choice));
         for step in 0..STEPS {
-            let command = random_command(&mut dice, &cluster);
+            let command = random_command(&mut prng, &cluster);
             drop(cluster.world.submit(command)); // Many are refused.
             cluster.settle_all_work();
             if step % 40 == 0 {

@@ -134,10 +134,10 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
     for round in 0..rounds {
         for fault in [Cut, Flip, Stall, KillSource, KillTarget, CutAtEnd, KillTargetAtEnd] {
             attempts += 1;
-            let dice = noise(round << 8 | fault as u64, 5);
+            let prng = noise(round << 8 | fault as u64, 5);
             // A quarter of the places are among the first messages.
-            let range = if dice[4] < 64 { 1_000 } else { CHANGE_BYTES };
-            let place = u32::from_le_bytes(*dice.first_chunk().unwrap()) as usize % range;
+            let range = if prng[4] < 64 { 1_000 } else { CHANGE_BYTES };
+            let place = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
             let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
             let shipment = shipment(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
             attempt(&mut a, &mut b, &shipment, (fault, place)).await;

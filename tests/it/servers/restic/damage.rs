@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use traffic::dice::Dice;
+use traffic::prng::Prng;
 use traffic::namespaces::Place::Host1;
 
 use super::Lab;
@@ -50,9 +50,9 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
     let password = lab.add_repository(&format!("{} --keep-last 1", repository.display()));
     lab.run("backup job run nightly");
     assert!(lab.when_repository_is_free("backup dataset check cloud"));
-    let mut dice = Dice::new(number_in("PALISADE_SEED", 1));
+    let mut prng = Prng::new(number_in("PALISADE_SEED", 1));
     for round in 0..number_in("PALISADE_DAMAGE_ROUNDS", 1) as usize {
-        let (which, place) = (dice.roll() as usize, dice.roll() as usize);
+        let (which, place) = (prng.next_u64() as usize, prng.next_u64() as usize);
         let (folder, harm) =
             (["data", "index", "snapshots"][round % 3], ["change", "cut", "remove"][round / 3 % 3]);
         let files = files_in(&repository.join(folder));

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use sip::builder::Request;
 use sip::digest;
-use traffic::dice::Dice;
+use traffic::prng::Prng;
 use traffic::namespaces::Place::Office;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
@@ -144,8 +144,8 @@ impl Sound {
 
 /// The number of a packet, and noise that follows from it.
 fn samples(number: [u8; 4]) -> Vec<u8> {
-    let mut dice = Dice::new(u32::from_be_bytes(number).into());
-    let noise = std::iter::repeat_with(|| dice.roll() as u8);
+    let mut prng = Prng::new(u32::from_be_bytes(number).into());
+    let noise = std::iter::repeat_with(|| prng.next_u64() as u8);
     number.into_iter().chain(noise).take(SAMPLES as usize).collect()
 }
 

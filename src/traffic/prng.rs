@@ -3,16 +3,16 @@
 /// The SplitMix64 generator. Good enough for fields that must differ; the registrar's secrecy does
 /// not matter.
 #[derive(Debug, Clone)]
-pub struct Dice(u64);
+pub struct Prng(u64);
 
-impl Dice {
+impl Prng {
     /// Dice that roll the same numbers for the same seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
     /// The next 64 bits.
-    pub const fn roll(&mut self) -> u64 {
+    pub const fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -21,18 +21,18 @@ impl Dice {
     }
 
     /// The next 32 bits.
-    pub const fn roll_32(&mut self) -> u32 {
-        (self.roll() >> 32) as u32
+    pub const fn next_u32(&mut self) -> u32 {
+        (self.next_u64() >> 32) as u32
     }
 
     /// Thirty-two hexadecimal digits.
     pub fn hex_32(&mut self) -> String {
-        format!("{:016x}{:016x}", self.roll(), self.roll())
+        format!("{:016x}{:016x}", self.next_u64(), self.next_u64())
     }
 
     /// Dice for another part, independent of this one's later rolls.
     pub const fn fork(&mut self) -> Self {
-        Self(self.roll())
+        Self(self.next_u64())
     }
 }
 
@@ -42,11 +42,11 @@ mod tests {
 
     #[test]
     fn equal_seeds_roll_equal_numbers_and_others_do_not() {
-        let (mut one, mut same, mut other) = (Dice::new(1), Dice::new(1), Dice::new(2));
+        let (mut one, mut same, mut other) = (Prng::new(1), Prng::new(1), Prng::new(2));
         let first = one.hex_32();
         assert_eq!(first, same.hex_32());
         assert_ne!(first, other.hex_32());
         assert_ne!(first, one.hex_32());
-        assert_ne!(one.fork().roll(), same.roll());
+        assert_ne!(one.fork().next_u64(), same.next_u64());
     }
 }
