@@ -74,7 +74,7 @@ pub(crate) enum End {
 
 /// How a write fails. The process ends with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Doom {
+pub(crate) enum WriteFault {
     /// Only this many changes reach the disk, of the next write or of the next one with several
     /// batches.
     Cut { changes: u64, end: End, is_large: bool },
@@ -82,7 +82,7 @@ pub(crate) enum Doom {
     Error { fault: Fault, end: End },
 }
 
-impl Doom {
+impl WriteFault {
     /// How the process ends.
     pub(crate) const fn end(&self) -> End {
         match self {
@@ -119,7 +119,7 @@ impl Rot {
     }
 
     /// Damages the newest log file. Returns whether there was data to damage.
-    fn strike(self, disk: &MemoryDisk, directory: &Path) -> bool {
+    fn inject(self, disk: &MemoryDisk, directory: &Path) -> bool {
         let names = disk.list(directory).unwrap_or_default();
         let Some(newest) = names.iter().filter(|name| name.ends_with(".wal")).max() else { return false };
         let path = directory.join(newest);
@@ -180,9 +180,9 @@ fn flip(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut P
 
 /// When the writer reports a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Honesty {
+pub(crate) enum AckMode {
     /// When it is durable.
-    Honest,
+    AcksAfterSync,
     /// When the write starts.
     AcksBeforeSync,
 }
@@ -195,7 +195,7 @@ pub(crate) struct Drive {
     members: ConfState,
     /// Size of a log file.
     file_bytes: u64,
-    honesty: Honesty,
+    ack_mode: AckMode,
     wal: Option<Wal<MemoryDisk>>,
     queue: VecDeque<PersistJob>,
     in_flight: Option<Gathered>,
@@ -206,28 +206,28 @@ pub(crate) struct Drive {
     /// entries up to the second must not stay in the current file.
     retire: (LogIndex, LogIndex),
     retired_below: LogIndex,
-    doom: Option<Doom>,
+    write_fault: Option<WriteFault>,
     /// The disk is set to fail and may do so at any later call.
-    is_doom_under_way: bool,
+    is_write_fault_under_way: bool,
 }
 
 /// Whether this write is the one that fails.
-fn strikes(doom: Doom, gathered: &Gathered, wal: &Wal<MemoryDisk>) -> bool {
-    match doom {
-        Doom::Cut { is_large: true, .. } => wal.max_batch() / 2 < gathered.bytes(),
-        Doom::Cut { is_large: false, .. } | Doom::Error { .. } => true,
+fn is_hit_by(write_fault: WriteFault, gathered: &Gathered, wal: &Wal<MemoryDisk>) -> bool {
+    match write_fault {
+        WriteFault::Cut { is_large: true, .. } => wal.max_batch() / 2 < gathered.bytes(),
+        WriteFault::Cut { is_large: false, .. } | WriteFault::Error { .. } => true,
     }
 }
 
 impl Drive {
-    pub(crate) fn new(identity: WalIdentity, members: ConfState, file_bytes: u64, honesty: Honesty) -> Self {
+    pub(crate) fn new(identity: WalIdentity, members: ConfState, file_bytes: u64, ack_mode: AckMode) -> Self {
         Self {
             disk: MemoryDisk::new(),
             data: PathBuf::from("/data"),
             identity,
             members,
             file_bytes,
-            honesty,
+            ack_mode,
             wal: None,
             queue: VecDeque::new(),
             in_flight: None,
@@ -236,8 +236,8 @@ impl Drive {
             held: Held::default(),
             retire: (LogIndex::default(), LogIndex::default()),
             retired_below: LogIndex::default(),
-            doom: None,
-            is_doom_under_way: false,
+            write_fault: None,
+            is_write_fault_under_way: false,
         }
     }
 
@@ -315,7 +315,7 @@ impl Drive {
         while !gathered.is_full()
             && let Some(mut job) = self.queue.pop_front_if(|job| gathered.takes(job))
         {
-            if self.honesty == Honesty::AcksBeforeSync {
+            if self.ack_mode == AckMode::AcksBeforeSync {
                 early.extend(
                     std::mem::take(&mut job.then)
                         .into_iter()
@@ -340,13 +340,13 @@ impl Drive {
             return Ok(Released::default());
         };
         self.hard_state = gathered.hard_state().unwrap_or(self.hard_state);
-        let doom = self.doom.filter(|doom| strikes(*doom, &gathered, wal));
-        match doom {
-            Some(Doom::Cut { changes, .. }) => self.disk.fail_after_changes(changes),
-            Some(Doom::Error { fault, .. }) if !self.is_doom_under_way => self.disk.inject(fault),
-            Some(Doom::Error { .. }) | None => {}
+        let write_fault = self.write_fault.filter(|write_fault| is_hit_by(*write_fault, &gathered, wal));
+        match write_fault {
+            Some(WriteFault::Cut { changes, .. }) => self.disk.fail_after_changes(changes),
+            Some(WriteFault::Error { fault, .. }) if !self.is_write_fault_under_way => self.disk.inject(fault),
+            Some(WriteFault::Error { .. }) | None => {}
         }
-        self.is_doom_under_way |= doom.is_some();
+        self.is_write_fault_under_way |= write_fault.is_some();
         gathered.write(wal, self.hard_state)?;
         self.retired_below = retire(wal, self.retire, self.retired_below)?;
         let (number, then) = gathered.into_released();
@@ -357,26 +357,26 @@ impl Drive {
     }
 
     /// Lets the next write fail.
-    pub(crate) fn doom(&mut self, doom: Doom) {
-        self.doom = Some(doom);
+    pub(crate) fn write_fault(&mut self, write_fault: WriteFault) {
+        self.write_fault = Some(write_fault);
     }
 
     /// Ends all disk faults.
     pub(crate) fn heal(&mut self) {
-        (self.doom, self.is_doom_under_way) = (None, false);
+        (self.write_fault, self.is_write_fault_under_way) = (None, false);
         self.disk.mend();
     }
 
     /// How the current write, or the small work of an idle writer, will fail.
-    pub(crate) fn doomed(&self) -> Option<Doom> {
+    pub(crate) fn active_write_fault(&self) -> Option<WriteFault> {
         let nothing = Gathered::default();
         let (wal, gathered) = (self.wal.as_ref()?, self.in_flight.as_ref().unwrap_or(&nothing));
-        self.doom.filter(|doom| self.is_doom_under_way || strikes(*doom, gathered, wal))
+        self.write_fault.filter(|write_fault| self.is_write_fault_under_way || is_hit_by(*write_fault, gathered, wal))
     }
 
     /// Damages a closed log. Returns whether there was data to damage.
     pub(crate) fn rot(&self, rot: Rot) -> bool {
-        rot.strike(&self.disk, &self.data.join("wal"))
+        rot.inject(&self.disk, &self.data.join("wal"))
     }
 
     /// Repairs a damaged log with entries of other hosts, which `fetch` returns host by host.
@@ -465,7 +465,7 @@ impl Drive {
     /// Before the process ends, fewer than `most` changes of the current work still reach the disk.
     pub(crate) fn begin_end(&mut self, most: u64, prng: &mut Prng) {
         let changes = prng.below(most);
-        let is_cut = self.is_doom_under_way && matches!(self.doom, Some(Doom::Cut { .. }));
+        let is_cut = self.is_write_fault_under_way && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
         if !is_cut {
             self.disk.fail_after_changes(changes);
         }

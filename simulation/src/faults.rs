@@ -8,9 +8,9 @@ use log_format::event::StrikesCounted;
 use log_format::ids::HostId;
 
 use crate::clock::Skew;
-use crate::disk::{Doom, End, Rot};
+use crate::disk::{WriteFault, End, Rot};
 use crate::host::{HOSTS, first_hosts};
-use crate::network::{Order, Weather};
+use crate::network::{Order, LinkQuality};
 use crate::prng::Prng;
 use crate::spoil::Spoil;
 
@@ -94,7 +94,7 @@ pub enum Class {
 
 impl Class {
     /// Classes that last for a whole run.
-    const STANDING: [Self; 16] = [
+    const PERMANENT: [Self; 16] = [
         Self::FiveHosts,
         Self::Drop,
         Self::Duplicate,
@@ -142,7 +142,7 @@ pub(crate) enum Fault {
     /// A process ends between two outputs of its next turn and restarts after some time.
     CrashInTurn { host: HostId, after: usize, down: Duration },
     /// A process ends during its next write.
-    Doom { host: HostId, doom: Doom, down: Duration },
+    Doom { host: HostId, doom: WriteFault, down: Duration },
     /// A process ends, and its log is damaged while it is down.
     Rot { host: HostId, rot: Rot, down: Duration },
     /// Some directions between hosts are cut, and all others are open.
@@ -183,7 +183,7 @@ pub(crate) struct Faults {
     has_ended: bool,
     /// Maximum time between two faults.
     gap: Duration,
-    pub(crate) weather: Weather,
+    pub(crate) link_quality: LinkQuality,
     /// Maximum sync time.
     sync: Duration,
     pub(crate) skews: [Skew; HOSTS.len()],
@@ -201,12 +201,12 @@ pub(crate) struct Faults {
 
 impl Faults {
     pub(crate) fn draw(mut prng: Prng, without: BTreeSet<Class>) -> Self {
-        let classes = Class::STANDING.into_iter().chain(Class::SUDDEN);
+        let classes = Class::PERMANENT.into_iter().chain(Class::SUDDEN);
         let drawn: Vec<Class> = classes.filter(|_| prng.chance(500)).collect();
         let is_on = |class| drawn.contains(&class) && !without.contains(&class);
         let swarm = |class, yes: u64, no: u64| if is_on(class) { yes } else { no };
         let strength = 1 + prng.below(4);
-        let weather = Weather {
+        let link_quality = LinkQuality {
             drop: swarm(Class::Drop, 40 * strength, 0),
             duplicate: swarm(Class::Duplicate, 40 * strength, 0),
             slow: swarm(Class::Slow, 50 * strength, 0),
@@ -219,7 +219,7 @@ impl Faults {
         });
         Self {
             gap: prng.between(Duration::from_millis(500), Duration::from_secs(8)),
-            weather,
+            link_quality,
             sync: Duration::from_millis(swarm(Class::SlowSync, 800, 20)),
             skews,
             max_uncommitted: if is_on(Class::TightUncommitted) {
@@ -339,9 +339,9 @@ fn fault(class: Class, (host, other): (HostId, HostId), hosts: &[HostId], prng: 
         }
         Class::CrashInWrite => {
             let (changes, is_large) = (prng.below(CHANGES_OF_A_WRITE), prng.chance(500));
-            Fault::Doom { host, doom: Doom::Cut { changes, end, is_large }, down }
+            Fault::Doom { host, doom: WriteFault::Cut { changes, end, is_large }, down }
         }
-        Class::DiskError => Fault::Doom { host, doom: Doom::Error { fault: disk_fault(prng), end }, down },
+        Class::DiskError => Fault::Doom { host, doom: WriteFault::Error { fault: disk_fault(prng), end }, down },
         Class::Rot => Fault::Rot { host, rot: Rot::draw(prng), down },
         Class::Split if prng.chance(400) => Fault::Heal,
         Class::Split => Fault::Split { cut: split(prng, (host, other), hosts) },

@@ -23,7 +23,7 @@ use projections::projection::Folded;
 use thiserror::Error;
 
 use crate::clock::{HostClock, Skew};
-use crate::disk::{CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held, Honesty};
+use crate::disk::{CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held, AckMode};
 use crate::donors::Others;
 use crate::planted::Planted;
 use crate::prng::Prng;
@@ -489,12 +489,12 @@ impl Host {
 /// An empty disk.
 fn drive(id: HostId, setup: Setup) -> Drive {
     let identity = WalIdentity { cluster: CLUSTER, host: id, incarnation: INCARNATION };
-    let honesty = match setup.planted {
-        Planted::AckBeforeSync => Honesty::AcksBeforeSync,
-        Planted::Nothing | Planted::NewIdOnRetry | Planted::ReuseObservationNumbers => Honesty::Honest,
+    let ack_mode = match setup.planted {
+        Planted::AckBeforeSync => AckMode::AcksBeforeSync,
+        Planted::Nothing | Planted::NewIdOnRetry | Planted::ReuseObservationNumbers => AckMode::AcksAfterSync,
     };
     let founders = ConfState::new(setup.founders.iter().copied(), []);
-    Drive::new(identity, founders, setup.log_file_bytes, honesty)
+    Drive::new(identity, founders, setup.log_file_bytes, ack_mode)
 }
 
 /// The key with which a host signs seals.

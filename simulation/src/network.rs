@@ -14,12 +14,12 @@ use crate::prng::Prng;
 
 /// Quality of the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Weather {
+pub(crate) struct LinkQuality {
     /// Lost messages, of a thousand.
     pub(crate) drop: u64,
     /// Repeated messages, of a thousand.
     pub(crate) duplicate: u64,
-    /// Messages that take up to [`Weather::longest`], of a thousand.
+    /// Messages that take up to [`LinkQuality::longest`], of a thousand.
     pub(crate) slow: u64,
     /// The longest delay.
     pub(crate) longest: Duration,
@@ -36,7 +36,7 @@ pub(crate) enum Order {
     Free,
 }
 
-impl Weather {
+impl LinkQuality {
     /// A good local network.
     pub(crate) const FAIR: Self =
         Self { drop: 0, duplicate: 0, slow: 0, longest: LATENCY, order: Order::Kept };
@@ -49,7 +49,7 @@ const SHORTEST: Duration = Duration::from_micros(50);
 
 /// What happens to a message.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum SendOutcome {
     /// It is lost, and the sender's transport knows that.
     Refused,
     /// It arrives after each of these times; it is lost if there is none.
@@ -58,7 +58,7 @@ pub(crate) enum Fate {
 
 pub(crate) struct Network {
     prng: Prng,
-    weather: Weather,
+    link_quality: LinkQuality,
     cut: BTreeSet<(HostId, HostId)>,
     /// Messages of each direction are held back until then.
     clogged: BTreeMap<(HostId, HostId), Duration>,
@@ -69,10 +69,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(prng: Prng, weather: Weather) -> Self {
+    pub(crate) fn new(prng: Prng, link_quality: LinkQuality) -> Self {
         Self {
             prng,
-            weather,
+            link_quality,
             cut: BTreeSet::new(),
             clogged: BTreeMap::new(),
             silent: BTreeMap::new(),
@@ -80,8 +80,8 @@ impl Network {
         }
     }
 
-    pub(crate) fn set_weather(&mut self, weather: Weather) {
-        self.weather = weather;
+    pub(crate) fn set_link_quality(&mut self, link_quality: LinkQuality) {
+        self.link_quality = link_quality;
     }
 
     /// Cuts this direction.
@@ -117,27 +117,27 @@ impl Network {
         let is_open = |direction| {
             !self.cut.contains(&direction) && self.clogged.get(&direction).is_none_or(|until| *until <= now)
         };
-        is_open((one, other)) && is_open((other, one)) && !self.prng.chance(self.weather.drop)
+        is_open((one, other)) && is_open((other, one)) && !self.prng.chance(self.link_quality.drop)
     }
 
-    pub(crate) fn send(&mut self, now: Duration, from: HostId, to: HostId) -> Fate {
+    pub(crate) fn send(&mut self, now: Duration, from: HostId, to: HostId) -> SendOutcome {
         let is_silent = self.silent.get(&from).is_some_and(|until| now < *until);
         if is_silent || self.cut.contains(&(from, to)) {
             // A dead connection is noticed after some time. Until then, messages are lost silently.
-            return if self.prng.chance(500) { Fate::Refused } else { Fate::Arrives(Vec::new()) };
+            return if self.prng.chance(500) { SendOutcome::Refused } else { SendOutcome::Arrives(Vec::new()) };
         }
-        if self.prng.chance(self.weather.drop) {
-            return Fate::Arrives(Vec::new());
+        if self.prng.chance(self.link_quality.drop) {
+            return SendOutcome::Arrives(Vec::new());
         }
-        let copies = if self.prng.chance(self.weather.duplicate) { 2 } else { 1 };
-        Fate::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
+        let copies = if self.prng.chance(self.link_quality.duplicate) { 2 } else { 1 };
+        SendOutcome::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
     }
 
     fn delay(&mut self, now: Duration, direction: (HostId, HostId)) -> Duration {
-        let most = if self.prng.chance(self.weather.slow) { self.weather.longest } else { LATENCY };
+        let most = if self.prng.chance(self.link_quality.slow) { self.link_quality.longest } else { LATENCY };
         let clogged = self.clogged.get(&direction).map_or(Duration::ZERO, |until| until.saturating_sub(now));
         let delay = clogged + SHORTEST + self.prng.up_to(most);
-        match self.weather.order {
+        match self.link_quality.order {
             Order::Free => delay,
             Order::Kept => {
                 let last = self.last.entry(direction).or_default();

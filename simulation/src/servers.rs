@@ -49,7 +49,7 @@ const LONG_LEASE_SECONDS: u32 = 40;
 
 /// A defect of the engine or the shell in memory: something that the real ones must not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Flaw {
+pub enum EngineDefect {
     /// The engine accepts orders of earlier epochs.
     NoFences,
     /// The engine leaves a server on the network after its lease.
@@ -143,7 +143,7 @@ pub(crate) struct Site {
     shells: BTreeMap<HostId, Shell>,
     checks: Checks,
     /// People ask for things, orders fail, and servers and engine services end at random.
-    is_rough: bool,
+    has_faults: bool,
     /// People ask for little once a server has a recovery point, and take none over, so failovers
     /// get their turn.
     is_unattended: bool,
@@ -174,15 +174,15 @@ struct Outside {
 }
 
 impl Site {
-    pub(crate) fn new(prng: Prng, hosts: &[HostId], flaw: Option<Flaw>) -> Self {
+    pub(crate) fn new(prng: Prng, hosts: &[HostId], defect: Option<EngineDefect>) -> Self {
         Self {
             prng,
-            engines: hosts.iter().map(|host| (*host, Engine::new(*host, flaw))).collect(),
+            engines: hosts.iter().map(|host| (*host, Engine::new(*host, defect))).collect(),
             ceph: Ceph::default(),
             phones: phones::Phones::default(),
             shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
             checks: Checks::default(),
-            is_rough: false,
+            has_faults: false,
             is_unattended: false,
             requests: Vec::new(),
             lease_seconds: BTreeMap::new(),
@@ -195,8 +195,8 @@ impl Site {
     }
 
     /// From now on, until [`Self::calm`], the site has users and faults of its own.
-    pub(crate) fn roughen(&mut self) {
-        (self.is_rough, self.checks.spares_unwatched) = (true, true);
+    pub(crate) fn enable_faults(&mut self) {
+        (self.has_faults, self.checks.spares_unwatched) = (true, true);
         self.is_unattended = self.prng.chance(400);
         for engine in self.engines.values_mut() {
             engine.lacks_classifier = self.prng.chance(100) && !self.phones.has_agents;
@@ -204,7 +204,7 @@ impl Site {
     }
 
     pub(crate) fn calm(&mut self) {
-        self.is_rough = false;
+        self.has_faults = false;
         self.calls.clear();
     }
 
@@ -229,8 +229,8 @@ impl Site {
     }
 
     fn work_for_a_step(&mut self, around: &Around<'_>) -> Vec<(HostId, Request)> {
-        if self.is_rough {
-            self.make_trouble(around);
+        if self.has_faults {
+            self.inject_faults(around);
         }
         for host in self.engines.keys().copied().collect::<Vec<_>>() {
             self.engines.entry(host).and_modify(|engine| engine.pass(&mut self.ceph, around.now));
@@ -248,7 +248,7 @@ impl Site {
         std::mem::take(&mut self.requests)
     }
 
-    fn make_trouble(&mut self, around: &Around<'_>) {
+    fn inject_faults(&mut self, around: &Around<'_>) {
         for (host, state) in &around.states {
             let is_protected = state.servers().any(|vps| vps.is_on && state.replicas(vps).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance(200) {
@@ -303,7 +303,7 @@ impl Site {
         if let Some(seconds) = self
             .prng
             .pick(&[0, LEASE_SECONDS, LEASE_SECONDS, 30])
-            .filter(|_| self.is_rough && self.prng.chance(200))
+            .filter(|_| self.has_faults && self.prng.chance(200))
         {
             self.lease_seconds.insert(host, *seconds);
         }

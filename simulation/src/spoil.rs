@@ -71,7 +71,7 @@ impl Spoil {
     }
 
     /// Damages a sector below a data directory. Returns whether there was one.
-    pub(crate) fn strike(self, disk: &MemoryDisk, data: &Path) -> bool {
+    pub(crate) fn inject(self, disk: &MemoryDisk, data: &Path) -> bool {
         let mut prng = Prng::new(self.place);
         let files = files(disk, &self.directory(data));
         // Recently written data is most likely to be read again.

@@ -24,7 +24,7 @@ use crate::check::{Checks, Violation};
 use crate::disk::End;
 use crate::faults::{Class, Fault, Faults};
 use crate::host::{Health, Host, Life, Setup, TICK};
-use crate::network::{Network, Weather};
+use crate::network::{Network, LinkQuality};
 use crate::planted::Planted;
 use crate::prng::Prng;
 use crate::servers::{Site, Work};
@@ -254,7 +254,7 @@ impl World {
         let has_servers = load == Load::Servers;
         let without = without.iter().copied().chain(servers::WITHOUT.into_iter().filter(|_| has_servers));
         let faults = Faults::draw(prng.fork(), without.collect());
-        let network = Network::new(prng.fork(), faults.weather);
+        let network = Network::new(prng.fork(), faults.link_quality);
         let founders = faults.founders();
         let workload = Workload::new(prng.fork(), planted, (founders, faults.deltas));
         let (max_uncommitted, max_tail) = (faults.max_uncommitted, faults.max_tail);
@@ -457,10 +457,10 @@ impl World {
                     host.end_after(after, down);
                 }
             }
-            Fault::Doom { host, doom, down } => {
+            Fault::Doom { host, doom: write_fault, down } => {
                 if let Some(host) = self.hosts.get_mut(&host) {
                     host.down_after_write = down;
-                    host.drive.doom(doom);
+                    host.drive.write_fault(write_fault);
                 }
             }
             Fault::Rot { host, rot, down } => self.rot(host, rot, down),
@@ -540,7 +540,7 @@ impl World {
         self.is_calm = true;
         self.network.heal();
         self.network.unclog();
-        self.network.set_weather(Weather::FAIR);
+        self.network.set_link_quality(LinkQuality::FAIR);
         self.hosts.values_mut().for_each(Host::heal);
         self.replace_disks();
         let is_over = |event: &Event| {

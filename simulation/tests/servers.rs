@@ -1,6 +1,6 @@
 //! The matrix, some seeds, and the proof that their checks find defects.
 
-use simulation::{Flaw, Work, matrix, run_servers, scenarios, shared_matrix};
+use simulation::{EngineDefect, Work, matrix, run_servers, scenarios, shared_matrix};
 
 #[test]
 fn every_job_ends_done_or_undone_whatever_is_killed() {
@@ -35,7 +35,7 @@ fn servers_hold_through_faults_and_come_to_rest() {
 
 #[test]
 fn an_engine_without_fences_watchdog_or_memory_of_dropped_snapshots_is_found() {
-    for flaw in [Flaw::NoFences, Flaw::NoWatchdog, Flaw::DroppedComesBack] {
-        assert!((1..=100).any(|seed| run_servers(seed, Some(flaw), None).is_err()), "{flaw:?}");
+    for defect in [EngineDefect::NoFences, EngineDefect::NoWatchdog, EngineDefect::DroppedComesBack] {
+        assert!((1..=100).any(|seed| run_servers(seed, Some(defect), None).is_err()), "{defect:?}");
     }
 }

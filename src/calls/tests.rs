@@ -33,18 +33,18 @@ fn message(start: &str, cseq: &str, id: u8, rest: &str) -> Vec<u8> {
 }
 
 /// What becomes of each packet of a stream: its delay in milliseconds and its payload type.
-type Fate = fn(u64) -> Option<(u64, u8)>;
-const CLEAN: Fate = |_| Some((0, 0));
-const LOSSY: Fate = |number| (number % 10 != 5).then_some((0, 0));
-const STALLING: Fate = |number| Some(((4 - number % 5) * 20, 0));
-const SILENT: Fate = |_| None;
+type PacketDelivery = fn(u64) -> Option<(u64, u8)>;
+const CLEAN: PacketDelivery = |_| Some((0, 0));
+const LOSSY: PacketDelivery = |number| (number % 10 != 5).then_some((0, 0));
+const STALLING: PacketDelivery = |number| Some(((4 - number % 5) * 20, 0));
+const SILENT: PacketDelivery = |_| None;
 
 #[derive(Default)]
 struct Wire(Vec<(u64, SocketAddr, SocketAddr, Vec<u8>)>);
 
 impl Wire {
     /// A leg of 20 s. `fates` are those of the audio from the peer, and to it.
-    fn leg(&mut self, peer: u8, way: &str, fates: [Fate; 2]) -> &mut Self {
+    fn leg(&mut self, peer: u8, way: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
         let (port, start) = (4_000 + 2 * u16::from(peer), u64::from(peer));
         let (caller, callee) = if peer == CARRIER { (SYSTEM, peer) } else { (peer, SYSTEM) };
         let sdp =
@@ -67,11 +67,11 @@ impl Wire {
             end(callee, 5060),
             message("BYE", "2 BYE", peer, ""),
         ));
-        for (fate, (from, to)) in fates.into_iter().zip([(peer, SYSTEM), (SYSTEM, peer)]) {
+        for (delivery, (from, to)) in deliveries.into_iter().zip([(peer, SYSTEM), (SYSTEM, peer)]) {
             let mut sequence = 65_000_u16;
             for number in 0..1_000 {
                 sequence = sequence.wrapping_add(1);
-                let Some((delay, kind)) = fate(number) else { continue };
+                let Some((delay, kind)) = delivery(number) else { continue };
                 // DTMF keeps the timestamp of its beginning.
                 let (stamp, bytes) = if kind == 101 { (number / 10 * 1_600, 4) } else { (number * 160, 160) };
                 let head = [
@@ -104,7 +104,7 @@ impl Wire {
     }
 }
 
-fn bridged(way: &str, of_phone: [Fate; 2], of_carrier: [Fate; 2]) -> CallRecord {
+fn bridged(way: &str, of_phone: [PacketDelivery; 2], of_carrier: [PacketDelivery; 2]) -> CallRecord {
     let [call] =
         Wire::default().leg(PHONE, way, of_phone).leg(CARRIER, way, of_carrier).calls().try_into().unwrap();
     call
@@ -153,7 +153,7 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
 
 #[test]
 fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
-    let gap: Fate = |number| (!(400..550).contains(&number)).then_some((0, 0));
+    let gap: PacketDelivery = |number| (!(400..550).contains(&number)).then_some((0, 0));
     let call = bridged("sendrecv", [gap, CLEAN], [CLEAN, gap]);
     assert!(call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"), "{call:?}");
     let arriving = call.legs[0].timeline.iter().filter(|own| own.inbound);
@@ -225,10 +225,10 @@ fn a_callers_text_stays_text_in_csv() {
 
 #[test]
 fn hold_mute_and_dtmf_are_no_faults() {
-    let dtmf: Fate = |number| Some((0, if number / 10 % 2 == 1 { 101 } else { 0 }));
-    let mute: Fate = |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
-    for (way, fate) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)] {
-        let call = bridged(way, [fate, CLEAN], [CLEAN, fate]);
+    let dtmf: PacketDelivery = |number| Some((0, if number / 10 % 2 == 1 { 101 } else { 0 }));
+    let mute: PacketDelivery = |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
+    for (way, delivery) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)] {
+        let call = bridged(way, [delivery, CLEAN], [CLEAN, delivery]);
         assert_eq!((call.blame, call.jitter_ms), (None, Some(0.0)), "{}", call.detail);
     }
 }
@@ -290,15 +290,15 @@ fn a_missing_report_block_is_no_measurement_while_one_that_stands_still_is() {
 
 #[test]
 fn streams_that_stop_early_give_a_call_no_quality() {
-    let four_seconds: Fate = |number| (number < 200).then_some((0, 0));
-    let sixteen_seconds: Fate = |number| (number < 800).then_some((0, 0));
-    for (fate, until, mos) in [(four_seconds, 4_100, None), (sixteen_seconds, 16_100, Some(4.41))] {
+    let four_seconds: PacketDelivery = |number| (number < 200).then_some((0, 0));
+    let sixteen_seconds: PacketDelivery = |number| (number < 800).then_some((0, 0));
+    for (delivery, until, mos) in [(four_seconds, 4_100, None), (sixteen_seconds, 16_100, Some(4.41))] {
         let mut wire = Wire::default();
         let direct = "\r\nv=0\r\nc=IN IP4 10.0.0.9\r\nm=audio 7000 RTP/AVP 0\r\n";
         let invite = String::from_utf8(message("INVITE", "1 INVITE", PHONE, direct)).unwrap();
         let invite = invite.replace("tag=1", "tag=2").replace("7@a>", "7@a>;tag=1");
         wire.0.push((until, end(SYSTEM, 5060), end(PHONE, 5060), invite.into()));
-        let call = wire.leg(PHONE, "sendrecv", [fate; 2]).calls().remove(0);
+        let call = wire.leg(PHONE, "sendrecv", [delivery; 2]).calls().remove(0);
         assert_eq!((call.mos, &call.blame), (mos, &None), "{call:?}");
         assert!(index::shares(&call).iter().all(|(.., point)| point.mos == mos));
     }

@@ -25,7 +25,7 @@ pub(super) use self::alone::HOST_WAIT;
 use self::ceph::Client;
 pub(super) use self::ceph::{Ceph, SHARED};
 pub(super) use self::store::{Key, Store};
-use super::Flaw;
+use super::EngineDefect;
 use super::flight::Flight;
 
 /// The pool that every host has from the start.
@@ -37,7 +37,7 @@ pub(super) const TEMPLATE: &str = "busybox";
 #[derive(Clone, Default)]
 pub(super) struct Engine {
     host: HostId,
-    flaw: Option<Flaw>,
+    defect: Option<EngineDefect>,
     /// The service is down until then.
     back_at: Option<Duration>,
     /// Counts the ends of the service.
@@ -95,8 +95,8 @@ pub(super) fn problem(code: ProblemCode) -> Problem {
 }
 
 impl Engine {
-    pub(super) fn new(host: HostId, flaw: Option<Flaw>) -> Self {
-        Self { host, flaw, pools: [POOL.to_owned()].into(), ..Self::default() }
+    pub(super) fn new(host: HostId, defect: Option<EngineDefect>) -> Self {
+        Self { host, defect, pools: [POOL.to_owned()].into(), ..Self::default() }
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -130,7 +130,7 @@ impl Engine {
     /// Servers write. One without a lease uses all of its grace period.
     pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
-        if self.is_up() && self.flaw != Some(Flaw::NoWatchdog) {
+        if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
             let is_due =
                 |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
             self.guests.retain(|vps, _| !self.leases.get(vps).is_some_and(is_due));
@@ -150,7 +150,7 @@ impl Engine {
             Some((_, gate)) => !gate.is_open(now),
             None => matches!(self.leases.get(&vps), Some((end, None)) if *end <= now),
         };
-        self.guests.contains_key(&vps) && (!is_unplugged || self.flaw == Some(Flaw::NoWatchdog))
+        self.guests.contains_key(&vps) && (!is_unplugged || self.defect == Some(EngineDefect::NoWatchdog))
     }
 
     /// Stops all servers for the machine's shutdown. Returns whether the service did so.
@@ -234,7 +234,7 @@ impl Engine {
 
     fn pass_fence(&mut self, Fence { vps, epoch }: Fence, is_wipe: bool) -> Result<(), Problem> {
         let known = self.fences.entry(vps).or_default();
-        if (epoch, is_wipe) < *known && self.flaw != Some(Flaw::NoFences) {
+        if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoFences) {
             return Err(problem(ProblemCode::Fenced));
         }
         *known = (epoch, is_wipe);

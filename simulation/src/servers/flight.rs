@@ -57,7 +57,7 @@ impl Site {
     }
 
     fn delay(&mut self) -> Duration {
-        let is_slow = self.is_rough && self.prng.chance(400);
+        let is_slow = self.has_faults && self.prng.chance(400);
         STEP + if is_slow { self.prng.up_to(SLOWEST) } else { Duration::ZERO }
     }
 
@@ -110,11 +110,11 @@ impl Site {
                 (flight.has_begun && !self.calls.contains(vps)).then(|| planned.report_step(Ok(Output::Done)))
             }
             _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
-            _ if self.is_rough && self.prng.chance(10) => {
+            _ if self.has_faults && self.prng.chance(10) => {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
             // Starts fail often enough for moves to turn back in every seed.
-            _ if self.is_rough
+            _ if self.has_faults
                 && matches!(planned.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance(150) =>
             {

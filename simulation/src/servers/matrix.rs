@@ -13,7 +13,7 @@ use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRe
 use projections::plan::servers::ActionKey;
 
 use super::engine::{POOL, SHARED};
-use super::plain::{BLOWS, Blow, Plain};
+use super::plain::{DISRUPTIONS, Disruption, Plain};
 use super::shell::Moment;
 use super::{SETTLED_WITHIN, Work, users};
 use crate::check::{Checker, Violation, ensure};
@@ -95,9 +95,9 @@ const SHARED_KINDS: [Kind; 7] = [
 ];
 
 #[derive(Debug, Clone, Copy)]
-enum Hit {
+enum Interference {
     Cancel,
-    Blow(HostId, Blow, Duration),
+    Disruption(HostId, Disruption, Duration),
 }
 
 /// Runs one in so many cases. Returns for each kind of job how its cases ended.
@@ -130,16 +130,16 @@ fn run<'a>(
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
             let Some(doer) = reach(&mut plain, id, (step, moment))? else { continue };
-            for hit in hits(job(&plain, id)?, doer) {
+            for interference in interferences(job(&plain, id)?, doer) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
                     continue;
                 }
                 let mut copy = plain.clone();
                 (copy.prng, copy.site.prng) = (Prng::new(cases), Prng::new(!cases));
-                let work = suffer(&mut copy, id, hit).map_err(|Violation { checker, detail }| {
+                let work = suffer(&mut copy, id, interference).map_err(|Violation { checker, detail }| {
                     let tail: Vec<_> = copy.tail().collect();
-                    let case = format!("{prefix}{kind:?}, {moment:?} {step:?}, {hit:?}");
+                    let case = format!("{prefix}{kind:?}, {moment:?} {step:?}, {interference:?}");
                     Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
                 })?;
                 all.entry(format!("{prefix}{kind:?}")).or_default().add(&work);
@@ -248,17 +248,17 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
         }
         Kind::Takeover => takeover(false),
         Kind::TakeoverAfterLease => {
-            plain.strike(HOME, Blow::CutOff, Duration::from_secs(40));
+            plain.inject(HOME, Disruption::CutOff, Duration::from_secs(40));
             takeover(false)
         }
         Kind::ForcedTakeover => {
-            plain.strike(HOME, Blow::PowerCut, Duration::from_secs(30));
+            plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(30));
             until(plain, |plain| (plain.site.model().host_is_active(HOME) == Some(false)).then_some(()))?;
             takeover(true)
         }
         Kind::Failover => {
             let schedule = users::schedule("geo", Destination::Host(STANDBY, 1));
-            plain.strike(HOME, Blow::PowerCut, Duration::from_secs(40));
+            plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
         Kind::RestartWhenIdle => ComputeCommand::WhenIdle(vps, IdleWork::Restart, 600),
@@ -336,23 +336,23 @@ fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result
     })
 }
 
-fn hits(job: &Job, doer: HostId) -> Vec<Hit> {
+fn interferences(job: &Job, doer: HostId) -> Vec<Interference> {
     let other =
         [job.at.host].into_iter().chain(job.work.target().map(|to| to.host)).find(|host| *host != doer);
-    let blows =
-        |host| BLOWS.into_iter().flat_map(move |blow| ABSENCES.map(|time| Hit::Blow(host, blow, time)));
-    [doer].into_iter().chain(other).flat_map(blows).chain([Hit::Cancel]).collect()
+    let disruptions =
+        |host| DISRUPTIONS.into_iter().flat_map(move |disruption| ABSENCES.map(|time| Interference::Disruption(host, disruption, time)));
+    [doer].into_iter().chain(other).flat_map(disruptions).chain([Interference::Cancel]).collect()
 }
 
-fn suffer(plain: &mut Plain, id: JobId, hit: Hit) -> Result<Work, Violation> {
-    match hit {
+fn suffer(plain: &mut Plain, id: JobId, interference: Interference) -> Result<Work, Violation> {
+    match interference {
         // Some jobs cannot be undone.
-        Hit::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
-        Hit::Blow(host, blow, absence) => plain.strike(host, blow, absence),
+        Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
+        Interference::Disruption(host, disruption, absence) => plain.inject(host, disruption, absence),
     }
     plain.settle()?;
     let is_done = matches!(job(plain, id)?.end, Some((_, JobOutcome::Completed)));
-    let kills = matches!(hit, Hit::Blow(_, Blow::PowerCut | Blow::Process | Blow::Service, _)).into();
+    let kills = matches!(interference, Interference::Disruption(_, Disruption::PowerCut | Disruption::Process | Disruption::Service, _)).into();
     Ok(Work {
         done: is_done.into(),
         undone: (!is_done).into(),

@@ -18,7 +18,7 @@ const MAX_FRAMES: usize = 4_096;
 
 /// What is wrong between a host and the phones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum PathFault {
     /// No frame passes.
     Unplugged,
     /// It reaches the router and no other host, which breaks the assumption of fencing.
@@ -46,7 +46,7 @@ pub(super) struct Phones {
     pub(super) has_agents: bool,
     /// Whether the servers are telephone systems, which their standbys ask by SIP.
     pub(super) speaks_sip: bool,
-    pub(super) flaws: BTreeMap<HostId, Flaw>,
+    pub(super) path_faults: BTreeMap<HostId, PathFault>,
     /// The hosts whose cable is out besides.
     pub(super) without_uplink: BTreeSet<HostId>,
     pub(super) frozen: BTreeMap<HostId, Freeze>,
@@ -54,13 +54,13 @@ pub(super) struct Phones {
 }
 
 impl Phones {
-    pub(super) fn has(&self, host: HostId, flaw: Flaw) -> bool {
-        self.flaws.get(&host) == Some(&flaw)
-            || (flaw == Flaw::Unplugged && self.without_uplink.contains(&host))
+    pub(super) fn has(&self, host: HostId, flaw: PathFault) -> bool {
+        self.path_faults.get(&host) == Some(&flaw)
+            || (flaw == PathFault::Unplugged && self.without_uplink.contains(&host))
     }
 
     pub(super) fn reaches_router(&self, host: HostId, now: Duration) -> bool {
-        self.router_back_at <= now && !self.has(host, Flaw::Unplugged)
+        self.router_back_at <= now && !self.has(host, PathFault::Unplugged)
     }
 
     pub(super) fn has_hung_servers(&self, host: HostId) -> bool {
@@ -72,7 +72,7 @@ impl Phones {
     }
 
     fn joins(&self, one: HostId, other: HostId) -> bool {
-        let is_apart = |host| self.has(host, Flaw::Unplugged) || self.has(host, Flaw::Split);
+        let is_apart = |host| self.has(host, PathFault::Unplugged) || self.has(host, PathFault::Split);
         one == other || !(is_apart(one) || is_apart(other))
     }
 }
@@ -178,7 +178,7 @@ impl Site {
     fn pass_traffic(&mut self, now: Duration) {
         let phones = &self.phones;
         for (host, engine) in self.engines.iter_mut().filter(|(host, _)| phones.reaches_router(**host, now)) {
-            if phones.frozen.contains_key(host) || phones.has(*host, Flaw::ProbesDropped) {
+            if phones.frozen.contains_key(host) || phones.has(*host, PathFault::ProbesDropped) {
                 engine.take_calls(!phones.has_hung_servers(*host), now);
             } else {
                 engine.gates.values_mut().for_each(|(_, gate)| gate.asked_since = Duration::ZERO);
@@ -192,7 +192,7 @@ impl Site {
 
     fn ask_by_sip(&mut self, from: HostId, target: &SipTarget, now: Duration) {
         let is_reached =
-            self.phones.joins(from, target.holder) && !self.phones.has(target.holder, Flaw::Filtered);
+            self.phones.joins(from, target.holder) && !self.phones.has(target.holder, PathFault::Filtered);
         let holder = self.engines.get_mut(&target.holder);
         let Some(holder) = holder.filter(|own| is_reached && own.is_plugged_in(target.vps, now)) else {
             return;
@@ -210,8 +210,8 @@ impl Site {
     fn deliver(&mut self, from: HostId, network: &str, frame: &Frame, now: Duration) -> Vec<(HostId, Act)> {
         let (mut acts, mut answers) = (Vec::new(), Vec::new());
         match frame {
-            Frame::Loop => answers.extend((!self.phones.has(from, Flaw::Filtered)).then_some(Frame::Loop)),
-            Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, Flaw::ProbesDropped) => {}
+            Frame::Loop => answers.extend((!self.phones.has(from, PathFault::Filtered)).then_some(Frame::Loop)),
+            Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, PathFault::ProbesDropped) => {}
             Frame::WhoHas(address, _) if super::users::GATEWAY == *address => {
                 answers.extend(self.phones.reaches_router(from, now).then_some(Frame::Has(*address, ROUTER)));
             }

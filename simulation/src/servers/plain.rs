@@ -14,7 +14,7 @@ use projections::decide::{
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::watch::VANISHED_AFTER;
 
-use super::{Around, Flaw, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
+use super::{Around, EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
 use crate::check::{Checker, Violation, ensure};
 use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
@@ -36,7 +36,7 @@ const TAIL: usize = 30;
 
 /// A fault that makes a host, or a part of it, absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Blow {
+pub(super) enum Disruption {
     PowerCut,
     Process,
     Service,
@@ -55,7 +55,7 @@ pub(super) enum Blow {
 }
 
 /// The faults of the matrix.
-pub(super) const BLOWS: [Blow; 4] = [Blow::PowerCut, Blow::Process, Blow::Service, Blow::CutOff];
+pub(super) const DISRUPTIONS: [Disruption; 4] = [Disruption::PowerCut, Disruption::Process, Disruption::Service, Disruption::CutOff];
 
 #[derive(Clone, Default)]
 struct Follower {
@@ -100,8 +100,8 @@ pub(super) fn has_agents(seed: u64) -> bool {
 }
 
 /// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
-pub fn run_servers(seed: u64, flaw: Option<Flaw>, echo: Option<Echo>) -> Result<Work, Violation> {
-    let mut plain = Plain::new(seed, flaw)?;
+pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) -> Result<Work, Violation> {
+    let mut plain = Plain::new(seed, defect)?;
     if has_agents(seed) && !seed.is_multiple_of(4) {
         plain.connect_phones()?;
     }
@@ -114,10 +114,10 @@ pub fn run_servers(seed: u64, flaw: Option<Flaw>, echo: Option<Echo>) -> Result<
 }
 
 impl Plain {
-    pub(super) fn new(seed: u64, flaw: Option<Flaw>) -> Result<Self, Violation> {
+    pub(super) fn new(seed: u64, defect: Option<EngineDefect>) -> Result<Self, Violation> {
         let (mut prng, hosts) = (Prng::new(seed), first_hosts(3));
         let mut plain = Self {
-            site: Site::new(prng.fork(), hosts, flaw),
+            site: Site::new(prng.fork(), hosts, defect),
             now: Duration::ZERO,
             prng,
             states: vec![Rc::default()],
@@ -145,36 +145,36 @@ impl Plain {
     }
 
     /// In a seed with fence agents, a cut has one of three kinds, and agents and router restart.
-    fn vary(&mut self, host: HostId, blow: Blow) -> Blow {
+    fn vary(&mut self, host: HostId, disruption: Disruption) -> Disruption {
         if !self.site.phones.has_agents {
-            return blow;
+            return disruption;
         }
         if self.prng.chance(150) {
             self.site.phones.router_back_at = self.now + self.prng.up_to(LONGEST_ABSENCE) / 4;
         }
-        if blow == Blow::Service && self.prng.chance(500) {
+        if disruption == Disruption::Service && self.prng.chance(500) {
             self.site.engines.entry(host).and_modify(|engine| engine.agent = Default::default());
         }
-        let cuts = [Blow::CutOff, Blow::Unplugged, Blow::Unplugged, Blow::CutFromLog];
-        self.prng.pick(&cuts).copied().filter(|_| blow == Blow::CutOff).unwrap_or(blow)
+        let cuts = [Disruption::CutOff, Disruption::Unplugged, Disruption::Unplugged, Disruption::CutFromLog];
+        self.prng.pick(&cuts).copied().filter(|_| disruption == Disruption::CutOff).unwrap_or(disruption)
     }
 
     fn live(&mut self) -> Result<(), Violation> {
-        self.site.roughen();
+        self.site.enable_faults();
         let faults = 5 + self.prng.below(40);
         while self.now < ROUGH {
             let host = HostId::new(1 + self.prng.below(3));
-            let blow =
-                if self.prng.chance(150) { Some(Blow::Pause) } else { self.prng.pick(&BLOWS).copied() };
-            let blow = blow.filter(|_| self.prng.chance(faults));
+            let disruption =
+                if self.prng.chance(150) { Some(Disruption::Pause) } else { self.prng.pick(&DISRUPTIONS).copied() };
+            let disruption = disruption.filter(|_| self.prng.chance(faults));
             if self.prng.chance(10) {
                 self.elect();
             }
-            if let Some(blow) = blow {
+            if let Some(disruption) = disruption {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
                     / if self.prng.chance(500) { 1 } else { 10 };
-                let blow = self.vary(host, blow);
-                self.strike(host, blow, absence);
+                let disruption = self.vary(host, disruption);
+                self.inject(host, disruption, absence);
             } else if self.prng.chance(50) {
                 let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
                 self.hosts.entry(host).and_modify(|host| host.lags_until = until);
@@ -198,28 +198,28 @@ impl Plain {
         self.leader = (Lapses::default(), self.now);
     }
 
-    pub(super) fn strike(&mut self, id: HostId, blow: Blow, absence: Duration) {
+    pub(super) fn inject(&mut self, id: HostId, disruption: Disruption, absence: Duration) {
         let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else { return };
-        match blow {
-            Blow::Service => return self.site.kill_service(id, until),
-            Blow::CutOff | Blow::Unplugged | Blow::CutFromLog => {
+        match disruption {
+            Disruption::Service => return self.site.kill_service(id, until),
+            Disruption::CutOff | Disruption::Unplugged | Disruption::CutFromLog => {
                 let longer = |end: Duration, applies: bool| if applies { end.max(until) } else { end };
-                host.apart_until = longer(host.apart_until, blow != Blow::CutFromLog);
-                host.unplugged_until = longer(host.unplugged_until, blow == Blow::Unplugged);
+                host.apart_until = longer(host.apart_until, disruption != Disruption::CutFromLog);
+                host.unplugged_until = longer(host.unplugged_until, disruption == Disruption::Unplugged);
                 return host.cut_until = host.cut_until.max(until);
             }
-            Blow::Pause => return host.down_until = host.down_until.max(until),
-            Blow::Stop | Blow::ShutDown => {
+            Disruption::Pause => return host.down_until = host.down_until.max(until),
+            Disruption::Stop | Disruption::ShutDown => {
                 host.absence = Some(absence);
                 let long = Absence::Stopped(LONG_LEASE_SECONDS);
                 return self.site.stop_in_order(
                     id,
-                    if blow == Blow::Stop { long } else { Absence::ShutDown },
+                    if disruption == Disruption::Stop { long } else { Absence::ShutDown },
                     self.now,
                 );
             }
-            Blow::PowerCut => self.site.cut_power(id),
-            Blow::Process => self.site.kill_process(id),
+            Disruption::PowerCut => self.site.cut_power(id),
+            Disruption::Process => self.site.kill_process(id),
         }
         let replayed = usize::try_from(self.prng.below(MOST_REPLAYED)).unwrap_or(0);
         host.applied = host.applied.saturating_sub(replayed);
@@ -271,14 +271,14 @@ impl Plain {
             if let Request::End(absence) = request {
                 let away = self.hosts.get_mut(&host).and_then(|host| host.absence.take());
                 let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
-                self.strike(
+                self.inject(
                     host,
-                    if absence == Absence::ShutDown { Blow::PowerCut } else { Blow::Process },
+                    if absence == Absence::ShutDown { Disruption::PowerCut } else { Disruption::Process },
                     away,
                 );
                 continue;
             }
-            let is_slow = self.site.is_rough && self.prng.chance(200);
+            let is_slow = self.site.has_faults && self.prng.chance(200);
             let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
             if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
                 self.leader.0.heard(host, now);

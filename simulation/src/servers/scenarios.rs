@@ -11,7 +11,7 @@ use projections::decide::{ComputeCommand, IdleWork, NewVps, Report, Vps, VpsChan
 use projections::plan::servers::ActionKey;
 
 use super::matrix::{HOME, STANDBY, VAULT, absent, prepare, submit, until};
-use super::plain::{Blow, Plain};
+use super::plain::{Disruption, Plain};
 use super::shell::Moment;
 use super::users;
 use crate::check::{Checker, Violation, ensure};
@@ -105,8 +105,8 @@ impl Scene {
         self.plain.state().named(name).map(|vps| vps.id).ok_or_else(|| absent(name))
     }
 
-    fn strike(&mut self, host: HostId, blow: Blow, seconds: u64) {
-        self.plain.strike(host, blow, Duration::from_secs(seconds));
+    fn inject(&mut self, host: HostId, disruption: Disruption, seconds: u64) {
+        self.plain.inject(host, disruption, Duration::from_secs(seconds));
     }
 
     fn pass(&mut self, seconds: u64) -> Checked {
@@ -156,7 +156,7 @@ fn serving_host(plain: &Plain, vps: VpsId) -> Option<HostId> {
 
 fn a_server_fails_over_and_its_copies_follow_it(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_after(25, Some(STANDBY))?;
     scene.pass(20)?;
     scene.expect_copies_at(VAULT)?;
@@ -170,7 +170,7 @@ fn a_server_fails_over_and_its_copies_follow_it(scene: &mut Scene) -> Checked {
 fn a_short_cut_unplugs_a_server_and_does_not_stop_it(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
     let before = scene.vps()?.condition.clone();
-    scene.strike(HOME, Blow::CutOff, 12);
+    scene.inject(HOME, Disruption::CutOff, 12);
     scene.expect_after(11, None)?;
     scene.expect_after(10, Some(HOME))?;
     expect(scene.vps()?.condition == before, "the server has run all the time")
@@ -178,12 +178,12 @@ fn a_short_cut_unplugs_a_server_and_does_not_stop_it(scene: &mut Scene) -> Check
 
 fn a_dead_engine_service_leads_to_a_failover(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(HOME, Blow::Service, 60);
+    scene.inject(HOME, Disruption::Service, 60);
     scene.expect_after(40, Some(STANDBY))
 }
 
 fn a_takeover_counts_from_the_last_renewal(scene: &mut Scene) -> Checked {
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_after(30, None)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(7, Some(STANDBY))
@@ -192,7 +192,7 @@ fn a_takeover_counts_from_the_last_renewal(scene: &mut Scene) -> Checked {
 fn a_new_leader_counts_from_its_election(scene: &mut Scene) -> Checked {
     scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
     scene.pass(1)?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.plain.elect();
     scene.take_over(STANDBY)?;
     scene.expect_after(20, Some(STANDBY))
@@ -201,9 +201,9 @@ fn a_new_leader_counts_from_its_election(scene: &mut Scene) -> Checked {
 fn a_frozen_host_gets_no_lease_from_an_old_answer(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
     scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
-    scene.strike(HOME, Blow::Pause, 30);
+    scene.inject(HOME, Disruption::Pause, 30);
     scene.pass(1)?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_after(35, Some(STANDBY))
 }
 
@@ -213,43 +213,43 @@ fn a_target_starts_no_server_before_its_renewal(scene: &mut Scene) -> Checked {
     scene.take_over(STANDBY)?;
     let pbx = scene.pbx;
     scene.until(|plain| plain.state().vps(pbx).is_some_and(|vps| vps.place.host == STANDBY))?;
-    scene.strike(STANDBY, Blow::CutOff, 60);
+    scene.inject(STANDBY, Disruption::CutOff, 60);
     scene.take_over(VAULT)?;
     scene.expect_after(25, Some(VAULT))
 }
 
 fn a_host_that_cannot_unplug_is_given_the_grace_period(scene: &mut Scene) -> Checked {
     scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
-    scene.strike(HOME, Blow::PowerCut, 1);
+    scene.inject(HOME, Disruption::PowerCut, 1);
     let change = VpsChange { grace_seconds: Some(30), ..VpsChange::default() };
     scene.settle(ComputeCommand::Change(scene.pbx, change, Vec::new()))?;
     scene.pass(5)?;
-    scene.strike(HOME, Blow::CutOff, 90);
+    scene.inject(HOME, Disruption::CutOff, 90);
     scene.take_over(STANDBY)?;
     scene.expect_after(60, Some(STANDBY))
 }
 
 fn a_stop_in_order_keeps_servers_on_for_the_long_lease(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(HOME, Blow::Stop, 90);
+    scene.inject(HOME, Disruption::Stop, 90);
     scene.expect_after(35, Some(HOME))?;
     scene.expect_after(25, Some(STANDBY))
 }
 
 fn a_stop_without_a_majority_gets_no_long_lease(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(HOME, Blow::CutOff, 60);
-    scene.strike(HOME, Blow::Stop, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
+    scene.inject(HOME, Disruption::Stop, 60);
     scene.expect_after(30, Some(STANDBY))
 }
 
 fn a_long_lease_ends_when_its_host_is_back(scene: &mut Scene) -> Checked {
     scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = true);
-    scene.strike(HOME, Blow::Stop, 6);
+    scene.inject(HOME, Disruption::Stop, 6);
     scene.pass(4)?;
     scene.take_over(STANDBY)?;
     scene.until(|plain| !plain.state().is_away(HOME))?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_after(18, Some(STANDBY))?;
     scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = false);
     Ok(())
@@ -257,17 +257,17 @@ fn a_long_lease_ends_when_its_host_is_back(scene: &mut Scene) -> Checked {
 
 fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(scene: &mut Scene) -> Checked {
     let known = scene.plain.state().leases_of(HOME);
-    scene.strike(HOME, Blow::ShutDown, 5);
+    scene.inject(HOME, Disruption::ShutDown, 5);
     scene.expect_after(30, Some(HOME))?;
     scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
     scene.pass(1)?;
-    scene.strike(HOME, Blow::CutOff, 30);
+    scene.inject(HOME, Disruption::CutOff, 30);
     let late = Report::Terms(known.since, LeaseTerms { absence: Some(Absence::ShutDown), ..known.terms });
     scene.ask(ComputeCommand::Report(late))?;
     scene.take_over(STANDBY)?;
     scene.plain.settle()?;
     scene.settle(ComputeCommand::Move(scene.pbx, None))?;
-    scene.strike(HOME, Blow::ShutDown, 60);
+    scene.inject(HOME, Disruption::ShutDown, 60);
     scene.pass(3)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(7, Some(STANDBY))
@@ -275,9 +275,9 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(scene: &mut Scene
 
 fn a_server_whose_target_is_away_needs_no_lease(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(STANDBY, Blow::Stop, 10);
+    scene.inject(STANDBY, Disruption::Stop, 10);
     scene.until(|plain| plain.state().is_away(STANDBY))?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_after(40, Some(HOME))?;
     expect(!scene.take_over(STANDBY)?, "the takeover must be forced")?;
     scene.pass(30)?;
@@ -288,12 +288,12 @@ fn a_lease_is_kept_until_the_log_waives_it(scene: &mut Scene) -> Checked {
     let mut other = Scene { plain: scene.plain.clone(), pbx: scene.pbx };
     other.choose(FailoverMode::Forced, None)?;
     other.pass(10)?;
-    other.strike(HOME, Blow::CutOff, 60);
+    other.inject(HOME, Disruption::CutOff, 60);
     other.expect_after(30, Some(HOME))?;
 
     scene.choose(FailoverMode::Forced, None)?;
     scene.plain.step()?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.pass(10)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(20, Some(STANDBY))
@@ -302,7 +302,7 @@ fn a_lease_is_kept_until_the_log_waives_it(scene: &mut Scene) -> Checked {
 fn a_server_that_does_not_fail_over_is_never_unplugged(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Manual, None)?;
     scene.pass(10)?;
-    scene.strike(HOME, Blow::CutOff, 60);
+    scene.inject(HOME, Disruption::CutOff, 60);
     scene.expect_to_stay(40)?;
     expect(!scene.take_over(STANDBY)?, "the takeover must be forced")
 }
@@ -317,7 +317,7 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(scene: &mut Scene) ->
         scene.choose(after, None)?;
         for _ in 0..12 {
             let mut cut = Scene { plain: scene.plain.clone(), pbx: scene.pbx };
-            cut.strike(HOME, Blow::CutOff, 50);
+            cut.inject(HOME, Disruption::CutOff, 50);
             cut.pass(25)?;
             cut.take_over(STANDBY)?;
             cut.pass(15)?;
@@ -331,7 +331,7 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(scene: &mut Scene) ->
 fn a_server_does_not_fail_over_in_a_circle(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
     for (dead, next) in [(HOME, Some(STANDBY)), (STANDBY, Some(HOME)), (HOME, None)] {
-        scene.strike(dead, Blow::PowerCut, 40);
+        scene.inject(dead, Disruption::PowerCut, 40);
         scene.expect_after(30, next)?;
         scene.pass(60)?;
     }
@@ -340,15 +340,15 @@ fn a_server_does_not_fail_over_in_a_circle(scene: &mut Scene) -> Checked {
 
 fn many_silent_hosts_cause_no_failover(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, None)?;
-    scene.strike(HOME, Blow::PowerCut, 60);
-    scene.strike(VAULT, Blow::PowerCut, 60);
+    scene.inject(HOME, Disruption::PowerCut, 60);
+    scene.inject(VAULT, Disruption::PowerCut, 60);
     scene.expect_after(50, None)
 }
 
 fn an_old_point_needs_a_person(scene: &mut Scene) -> Checked {
     scene.choose(FailoverMode::Automatic, Some(60))?;
     scene.pass(61)?;
-    scene.strike(HOME, Blow::PowerCut, 60);
+    scene.inject(HOME, Disruption::PowerCut, 60);
     scene.expect_after(40, None)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(10, Some(STANDBY))
@@ -364,7 +364,7 @@ fn the_room_goes_to_the_highest_priority(scene: &mut Scene) -> Checked {
     scene.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
     scene.choose(FailoverMode::Automatic, None)?;
     scene.settle(ComputeCommand::Run("geo".to_owned()))?;
-    scene.strike(HOME, Blow::PowerCut, 60);
+    scene.inject(HOME, Disruption::PowerCut, 60);
     scene.pass(40)?;
     let hosts = [first, last].map(|vps| serving_host(&scene.plain, vps));
     expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
@@ -453,8 +453,8 @@ impl Scene {
 fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(scene: &mut Scene) -> Checked {
     scene.arm()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
-        for blow in [Blow::CutOff, Blow::Process, Blow::Service, Blow::Pause, Blow::Stop] {
-            hosts.iter().for_each(|host| scene.strike(*host, blow, 60));
+        for disruption in [Disruption::CutOff, Disruption::Process, Disruption::Service, Disruption::Pause, Disruption::Stop] {
+            hosts.iter().for_each(|host| scene.inject(*host, disruption, 60));
             scene.expect_to_stay(80)?;
         }
     }
@@ -465,18 +465,18 @@ fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(scene: &mut S
     scene.arm()?;
     let before = scene.vps()?.condition.clone();
     for seconds in 1..=10 {
-        scene.strike(HOME, Blow::Unplugged, seconds);
+        scene.inject(HOME, Disruption::Unplugged, seconds);
         scene.expect_after(seconds + 4, Some(HOME))?;
         scene.expect_to_stay(10)?;
     }
     expect(scene.vps()?.condition == before, "the server has run all the time")?;
-    scene.strike(HOME, Blow::Unplugged, 30);
+    scene.inject(HOME, Disruption::Unplugged, 30);
     scene.expect_after(18, Some(STANDBY))
 }
 
 fn a_server_is_back_after_its_router_without_a_majority(scene: &mut Scene) -> Checked {
     scene.arm()?;
-    [HOME, STANDBY, VAULT].into_iter().for_each(|host| scene.strike(host, Blow::CutOff, 60));
+    [HOME, STANDBY, VAULT].into_iter().for_each(|host| scene.inject(host, Disruption::CutOff, 60));
     scene.plain.site.phones.router_back_at = scene.plain.now + Duration::from_secs(20);
     scene.expect_after(19, None)?;
     scene.expect_after(5, Some(HOME))
@@ -489,7 +489,7 @@ fn a_source_that_is_back_keeps_its_server(scene: &mut Scene) -> Checked {
         |plain: &Plain| plain.state().open_jobs().any(|job| job.vps() == Some(pbx) && job.is_failover());
     for _ in 0..30 {
         if !has_begun(&scene.plain) {
-            scene.strike(HOME, Blow::Service, 2);
+            scene.inject(HOME, Disruption::Service, 2);
             scene.pass(1)?;
         }
     }
@@ -499,7 +499,7 @@ fn a_source_that_is_back_keeps_its_server(scene: &mut Scene) -> Checked {
 }
 
 fn a_standby_renews_a_lease_and_keeps_its_promise(scene: &mut Scene) -> Checked {
-    scene.strike(HOME, Blow::CutFromLog, 90);
+    scene.inject(HOME, Disruption::CutFromLog, 90);
     scene.expect_to_stay(40)?;
     scene.take_over(STANDBY)?;
     scene.expect_after(20, Some(STANDBY))

@@ -295,7 +295,7 @@ impl Site {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));
             }
-            Effect::Lease(request) if !engine.is_up() || (self.is_rough && self.prng.chance(50)) => {
+            Effect::Lease(request) if !engine.is_up() || (self.has_faults && self.prng.chance(50)) => {
                 let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
                 shell.grant = Some((at.now + delay, request));
             }
@@ -303,7 +303,7 @@ impl Site {
                 reconciler.leases.granted(*at, engine.finish(&mut self.ceph, &request, at.now), effects)
             }
             Effect::Report(report) => {
-                if self.is_rough && self.prng.chance(300) {
+                if self.has_faults && self.prng.chance(300) {
                     self.late_reports.push((at.now + self.prng.up_to(LATEST_REPORT), *host, report.clone()));
                 }
                 self.report(*host, report);

@@ -82,7 +82,7 @@ impl World {
         }
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let (disk, data) = host.drive.place();
-        if !spoil.strike(disk, data) {
+        if !spoil.inject(disk, data) {
             return;
         }
         self.figures.spoiled += 1;

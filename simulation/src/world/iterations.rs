@@ -9,9 +9,9 @@ use node::{Outcome, Output, PeerMessage};
 
 use super::{Event, IDLE_STEP, WRITER_IDLE, WRITER_WITHIN, World, damage};
 use crate::check::{Checker, Violation, ensure, picture};
-use crate::disk::{Doom, End, Released};
+use crate::disk::{WriteFault, End, Released};
 use crate::host::Host;
-use crate::network::Fate;
+use crate::network::SendOutcome;
 use crate::workshop::ChapterOrder;
 
 impl World {
@@ -141,15 +141,15 @@ impl World {
             })?;
         }
         let speaks = self.hosts.get(&from).is_some_and(|host| host.speaks_with(to));
-        let fate = if speaks { self.network.send(self.now, from, to) } else { Fate::Refused };
-        self.trace.line(self.now, format_args!("{from} -> {to}: {} {fate:?}", Shown(&message)));
-        match fate {
-            Fate::Refused => {
+        let delivery = if speaks { self.network.send(self.now, from, to) } else { SendOutcome::Refused };
+        self.trace.line(self.now, format_args!("{from} -> {to}: {} {delivery:?}", Shown(&message)));
+        match delivery {
+            SendOutcome::Refused => {
                 if let (PeerMessage::Raft(_), Some(host)) = (&message, self.hosts.get_mut(&from)) {
                     host.note_unreachable(to);
                 }
             }
-            Fate::Arrives(after) => {
+            SendOutcome::Arrives(after) => {
                 for after in after {
                     self.schedule(after, Event::Arrives { from, to, message: message.clone() });
                 }
@@ -179,7 +179,7 @@ impl World {
     pub(super) fn writer_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
         let (life, down) = (host.life(), host.down_after_write);
-        let doomed = host.drive.doomed();
+        let doomed = host.drive.active_write_fault();
         let released = match (host.drive.finish(), doomed) {
             // The product ends the process after any write error, and an interrupted write got no
             // further.
@@ -189,10 +189,10 @@ impl World {
                     | WriterError::Reset { source: AppendError::Disk { .. }, .. }
                     | WriterError::Retire { source: AppendError::Disk { .. }, .. },
                 ),
-                Some(doom),
+                Some(write_fault),
             )
-            | (Ok(_), Some(doom @ Doom::Cut { .. })) => {
-                self.crash(id, doom.end(), down);
+            | (Ok(_), Some(write_fault @ WriteFault::Cut { .. })) => {
+                self.crash(id, write_fault.end(), down);
                 return Ok(());
             }
             (Err(error), _) => return Err(broken(id, &error)),
@@ -208,7 +208,7 @@ impl World {
     pub(super) fn writer_idles(&mut self, id: HostId) -> Result<(), Violation> {
         match self.hosts.get_mut(&id).filter(|host| host.drive.is_idle()) {
             Some(host) => {
-                let (doomed, down) = (host.drive.doomed(), host.down_after_write);
+                let (doomed, down) = (host.drive.active_write_fault(), host.down_after_write);
                 // Without a spare file, the log continues until it needs one.
                 let is_more = matches!(host.drive.prepare_spares(), Ok(SpareProgress::Working));
                 host.spool.prepare_spare();
@@ -218,8 +218,8 @@ impl World {
                 }
                 let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
                 match (host.drive.idle(), doomed) {
-                    (Err(_), Some(doom)) => {
-                        self.crash(id, doom.end(), down);
+                    (Err(_), Some(write_fault)) => {
+                        self.crash(id, write_fault.end(), down);
                         Ok(())
                     }
                     (result, _) => result.map_err(|error| broken(id, &error)),

@@ -23,7 +23,7 @@ use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::End;
 use crate::host::{Health, Host};
-use crate::network::Fate;
+use crate::network::SendOutcome;
 use crate::workload::Submission;
 
 /// Maximum number of machines that join in a run.
@@ -347,7 +347,7 @@ impl World {
     }
 
     fn say_farewell(&mut self, by: HostId, to: HostId) {
-        if let Fate::Arrives(after) = self.network.send(self.now, by, to) {
+        if let SendOutcome::Arrives(after) = self.network.send(self.now, by, to) {
             for after in after {
                 self.schedule(after, Event::Errand(Errand::Farewell { by, to }));
             }

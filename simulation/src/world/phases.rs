@@ -196,7 +196,7 @@ impl World {
         self.schedule(Duration::from_secs(1), Event::Fault);
         self.begin_to_administer();
         if let Some(site) = self.site() {
-            site.roughen();
+            site.enable_faults();
             self.queue.retain(|_, event| !matches!(event, Event::Submission | Event::Read | Event::Sense(_)));
             self.schedule(Duration::ZERO, Event::Servers);
         }

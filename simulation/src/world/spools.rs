@@ -35,7 +35,7 @@ impl World {
 
     pub(super) fn spool_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (down, doomed) = (host.down_after_write, host.drive.doomed());
+        let (down, doomed) = (host.down_after_write, host.drive.active_write_fault());
         let finished = host.spool.finish();
         for record in &finished.durable {
             self.checks.spooled(id, record, Room::There)?;
@@ -46,8 +46,8 @@ impl World {
         match (finished.result, doomed) {
             (Ok(()), _) => {}
             // The product ends the process after any disk error.
-            (Err(_), Some(doom)) => {
-                self.crash(id, doom.end(), down);
+            (Err(_), Some(write_fault)) => {
+                self.crash(id, write_fault.end(), down);
                 return Ok(());
             }
             (Err(error), None) => {

@@ -23,7 +23,7 @@ struct Machines {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Blow {
+enum Disruption {
     /// Palisade and its engine service are killed, and start again at once.
     Kill,
     /// The cable is pulled until the task has ended.
@@ -104,7 +104,7 @@ impl Machines {
     }
 
     /// Strikes the source or the target once a live move has done so many steps.
-    fn suffer(&mut self, steps: u64, side: usize, blow: Blow) {
+    fn suffer(&mut self, steps: u64, side: usize, disruption: Disruption) {
         let hosts = self.hosts();
         let known =
             Vec::from_iter(self.lab.cluster.items(Host3, "/vps-tasks").iter().map(|task| task["id"].clone()));
@@ -116,23 +116,23 @@ impl Machines {
                 count(&self.folder(hosts[1])).is_some() || self.newest_task()["state"] != "running"
             });
         }
-        match blow {
-            Blow::Kill => {
+        match disruption {
+            Disruption::Kill => {
                 self.lab.kill(hosts[side]);
                 self.lab.revive(hosts[side]);
             }
-            Blow::Cut => self.lab.set_cable(hosts[side], "down"),
+            Disruption::Cut => self.lab.set_cable(hosts[side], "down"),
         }
         wait_for(3, "the task ends", || {
             // A machine that switches leaves its source first, so that host is looked at last.
             let runs_twice = [hosts[1], hosts[0]].iter().all(|place| is_running(&self.folder(*place)));
-            assert!(!runs_twice || (blow, side) == (Blow::Cut, 1), "the machine runs twice");
+            assert!(!runs_twice || (disruption, side) == (Disruption::Cut, 1), "the machine runs twice");
             self.newest_task()["state"] != "running"
         });
         self.lab.set_cable(hosts[side], "up");
         let task = self.newest_task();
         println!(
-            "{blow:?} of {} after {done} steps: {} {}",
+            "{disruption:?} of {} after {done} steps: {} {}",
             ["source", "target"][side],
             task["state"],
             task["problem"]["detail"]
@@ -172,7 +172,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     lab.run("host drain host2");
     assert_eq!((machines.hosts()[0], &machines.newest_task()["live"]), (Host1, &Value::Bool(true)));
     lab.run("host undrain host2");
-    machines.suffer(2, 1, Blow::Kill);
+    machines.suffer(2, 1, Disruption::Kill);
     machines.lab.run("server stop vm");
     let other = if machines.lab.vps("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
     machines.lab.refused(&format!("server move vm --to {other} --live"), 3, "without --live");
@@ -185,9 +185,9 @@ fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
     else {
         return;
     };
-    for blow in [Blow::Kill, Blow::Cut] {
+    for disruption in [Disruption::Kill, Disruption::Cut] {
         for (steps, side) in (0..4).flat_map(|steps| [(steps, 0), (steps, 1)]) {
-            machines.suffer(steps, side, blow);
+            machines.suffer(steps, side, disruption);
         }
     }
 }

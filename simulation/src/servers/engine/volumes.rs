@@ -7,7 +7,7 @@ use log_format::ids::{Epoch, PointId, VpsId};
 use projections::decide::{Compute, Report, Vps};
 
 use super::store::Volume;
-use super::{Ceph, Engine, Flaw, Key, SHARED, problem};
+use super::{Ceph, Engine, EngineDefect, Key, SHARED, problem};
 
 /// What a service knows of a server's volumes.
 #[derive(Clone, Default)]
@@ -210,8 +210,8 @@ impl Engine {
 
     pub(super) fn snapshot(&mut self, ceph: &mut Ceph, vps: VpsId, point: PointId) -> Result<(), Problem> {
         let (pool, writes) = self.find(ceph, vps)?.ok_or_else(|| problem(ProblemCode::Missing))?;
-        let (flaw, store, key) = (self.flaw, self.store(ceph, &pool, vps)?, (pool, vps, point));
-        if flaw != Some(Flaw::DroppedComesBack) {
+        let (defect, store, key) = (self.defect, self.store(ceph, &pool, vps)?, (pool, vps, point));
+        if defect != Some(EngineDefect::DroppedComesBack) {
             store.refuse_dropped(&key)?;
         }
         store.snapshots.entry(key).or_insert(writes);

@@ -11,7 +11,7 @@ use super::Excuse;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{Side, World};
-use crate::servers::phones::{Flaw, Freeze};
+use crate::servers::phones::{PathFault, Freeze};
 
 impl World {
     /// From now on the hosts run fence agents, and rule 9 is judged.
@@ -94,7 +94,7 @@ impl World {
         let hosts = if choice.chance(400) { self.source.members() } else { vec![self.busy_host(choice)?] };
         for host in hosts {
             self.note_fault(&format!("the switch drops the probes of h{host}"));
-            self.source.site.phones.flaws.insert(host, Flaw::ProbesDropped);
+            self.source.site.phones.path_faults.insert(host, PathFault::ProbesDropped);
         }
         Some(())
     }
@@ -111,28 +111,28 @@ impl World {
         Some(())
     }
 
-    fn spoil_path(&mut self, choice: &mut Choice, flaw: Flaw, what: &str) -> Option<()> {
+    fn spoil_path(&mut self, choice: &mut Choice, flaw: PathFault, what: &str) -> Option<()> {
         let lan = self.source.state().network("lan")?;
-        let host = if flaw == Flaw::Filtered { choice.host(self, |_| true) } else { self.busy_host(choice) };
+        let host = if flaw == PathFault::Filtered { choice.host(self, |_| true) } else { self.busy_host(choice) };
         let host = host.filter(|_| self.source.state().is_probed(lan) && 1 < self.source.members().len())?;
         self.note_fault(&format!("h{host} {what}"));
-        self.source.site.phones.flaws.insert(host, flaw);
-        if flaw == Flaw::Unplugged || (flaw == Flaw::Split && choice.chance(700)) {
+        self.source.site.phones.path_faults.insert(host, flaw);
+        if flaw == PathFault::Unplugged || (flaw == PathFault::Split && choice.chance(700)) {
             self.set_cut(host, true);
         }
         Some(())
     }
 
     pub(super) fn cut_all_links(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, Flaw::Unplugged, "loses all links")
+        self.spoil_path(choice, PathFault::Unplugged, "loses all links")
     }
 
     pub(super) fn split_switch(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, Flaw::Split, "reaches the router, and no other host on the phones' network")
+        self.spoil_path(choice, PathFault::Split, "reaches the router, and no other host on the phones' network")
     }
 
     pub(super) fn filter_bridge(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, Flaw::Filtered, "gets the rules of Docker")
+        self.spoil_path(choice, PathFault::Filtered, "gets the rules of Docker")
     }
 
     pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
@@ -146,7 +146,7 @@ impl World {
 
     /// The links between the hosts stay as they are.
     pub(super) fn mend_phones(&mut self) {
-        if !std::mem::take(&mut self.source.site.phones.flaws).is_empty() {
+        if !std::mem::take(&mut self.source.site.phones.path_faults).is_empty() {
             self.note_fault("the phones' network is whole again");
         }
     }

@@ -24,7 +24,7 @@ const STEPS: [&[u8]; 7] =
     [b"\0{\"Hardware", b"\0\"Ready", b"\x02", b"\0\"Mirrored", b"\x03", b"\0\"Loaded", b"\0{\"Go"];
 
 #[derive(Debug, Clone, Copy)]
-enum Blow {
+enum Disruption {
     Cut,
     SourceService,
     TargetService,
@@ -115,30 +115,30 @@ impl Pair {
         has_arrived
     }
 
-    fn suffer(&mut self, step: &[u8], blow: Blow) -> bool {
+    fn suffer(&mut self, step: &[u8], disruption: Disruption) -> bool {
         let [source, target] = &self.hosts;
         self.relay(step, || {
-            match blow {
-                Blow::Cut => return false,
-                Blow::SourceService => kill(&source.service_id()),
-                Blow::TargetService => kill(&target.service_id()),
-                Blow::TargetQemu => kill(&target.process(1, "qemu.pid")),
+            match disruption {
+                Disruption::Cut => return false,
+                Disruption::SourceService => kill(&source.service_id()),
+                Disruption::TargetService => kill(&target.service_id()),
+                Disruption::TargetQemu => kill(&target.process(1, "qemu.pid")),
             }
             true
         });
-        match blow {
-            Blow::SourceService => self.hosts[0].start_engine_service(&[]),
-            Blow::TargetService => self.hosts[1].start_engine_service(&[]),
-            Blow::Cut | Blow::TargetQemu => {}
+        match disruption {
+            Disruption::SourceService => self.hosts[0].start_engine_service(&[]),
+            Disruption::TargetService => self.hosts[1].start_engine_service(&[]),
+            Disruption::Cut | Disruption::TargetQemu => {}
         }
         // Before its last word the source needs neither the target nor the log to go on.
         let may_be_said =
-            step == STEPS[6] || (step == STEPS[5] && matches!(blow, Blow::TargetService | Blow::TargetQemu));
+            step == STEPS[6] || (step == STEPS[5] && matches!(disruption, Disruption::TargetService | Disruption::TargetQemu));
         if !may_be_said {
             counts_on(&self.hosts[0]);
         }
         let has_arrived = self.conclude();
-        println!("{blow:?} at {}: arrived {has_arrived}", step.escape_ascii());
+        println!("{disruption:?} at {}: arrived {has_arrived}", step.escape_ascii());
         has_arrived
     }
 
@@ -167,10 +167,10 @@ fn a_machine_moves_live_or_goes_on_at_its_source() {
     let mut pair = Pair::new();
     let noise = pair.hosts[0].scratch.0.join("counter.raw");
     what_does_not_fit_is_refused(&pair);
-    assert!(!pair.suffer(STEPS[2], Blow::Cut));
-    assert!(!pair.suffer(STEPS[5], Blow::SourceService));
-    assert!(!pair.suffer(STEPS[6], Blow::TargetService));
-    assert!(pair.suffer(STEPS[6], Blow::SourceService));
+    assert!(!pair.suffer(STEPS[2], Disruption::Cut));
+    assert!(!pair.suffer(STEPS[5], Disruption::SourceService));
+    assert!(!pair.suffer(STEPS[6], Disruption::TargetService));
+    assert!(pair.suffer(STEPS[6], Disruption::SourceService));
     pair.move_without_a_fault();
     let compare =
         r#"qemu-img dd -U -f qcow2 -O raw bs=1M if="$1" of="$0.moved"; cmp -i 1024 "$0" "$0.moved""#;
@@ -208,11 +208,11 @@ fn each_side_is_killed_or_cut_off_at_each_message_and_the_machine_runs_once() {
     need_root!();
     let mut pair = Pair::new();
     for step in STEPS {
-        for blow in [Blow::Cut, Blow::SourceService, Blow::TargetService, Blow::TargetQemu] {
+        for disruption in [Disruption::Cut, Disruption::SourceService, Disruption::TargetService, Disruption::TargetQemu] {
             // The target starts its QEMU once it has the description.
-            if step != STEPS[0] || !matches!(blow, Blow::TargetQemu) {
-                let must_arrive = step == STEPS[6] && matches!(blow, Blow::SourceService);
-                assert_eq!(pair.suffer(step, blow), must_arrive);
+            if step != STEPS[0] || !matches!(disruption, Disruption::TargetQemu) {
+                let must_arrive = step == STEPS[6] && matches!(disruption, Disruption::SourceService);
+                assert_eq!(pair.suffer(step, disruption), must_arrive);
             }
         }
     }

@@ -7,7 +7,7 @@ use projections::cluster_view::ClusterView;
 use projections::decide::Vps;
 use projections::read::Hosting;
 
-use crate::servers::phones::Flaw;
+use crate::servers::phones::PathFault;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{Side, World};
 use crate::servers::sequences::{Check, Excuse};
@@ -67,9 +67,9 @@ impl World {
                     .source
                     .site
                     .phones
-                    .flaws
+                    .path_faults
                     .get(&vps.place.host)
-                    .is_none_or(|flaw| matches!(flaw, Flaw::Split | Flaw::ProbesDropped)))
+                    .is_none_or(|flaw| matches!(flaw, PathFault::Split | PathFault::ProbesDropped)))
             && !self.source.site.phones.has_hung_servers(vps.place.host)
             && self.source.is(vps.place.host, |own| own.power == Power::On && !own.faults.iter().any(hinders))
     }

@@ -10,7 +10,7 @@ use projections::decide::{Job, Vps};
 
 use super::{Guest, DesiredPower};
 use crate::servers::engine::HOST_WAIT;
-use crate::servers::phones::{Flaw, Freeze};
+use crate::servers::phones::{PathFault, Freeze};
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Excuse};
@@ -59,7 +59,7 @@ impl World {
         let (cluster, now, paths) = (&self.source, self.now, &mut self.judge.plain);
         let phones = &cluster.site.phones;
         for (host, own) in &cluster.machines {
-            let is_filtered = phones.has(*host, Flaw::Filtered);
+            let is_filtered = phones.has(*host, PathFault::Filtered);
             match own.power == Power::On
                 && own.faults.is_empty()
                 && phones.reaches_router(*host, now)
@@ -79,15 +79,15 @@ impl World {
             paths.unfiltered_at.extend((!is_filtered || !cluster.follows(*host)).then_some((*host, now)));
         }
         paths.split_at =
-            phones.flaws.values().any(|flaw| *flaw == Flaw::Split).then_some(now).or(paths.split_at);
+            phones.path_faults.values().any(|flaw| *flaw == PathFault::Split).then_some(now).or(paths.split_at);
         let members = cluster.members();
-        let is_calm = phones.flaws.is_empty()
+        let is_calm = phones.path_faults.is_empty()
             && 3 <= members.len()
             && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows that.
         let is_tested = phones.router_back_at <= now
-            && phones.flaws.values().all(|flaw| !matches!(flaw, Flaw::Split | Flaw::ProbesDropped));
+            && phones.path_faults.values().all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
         let stay = |(_, host, id): &Guest| {
             let (since, was_due) = paths.stays.get(&(*host, *id)).copied().unwrap_or((now, false));
             let vps = cluster.state().vps(*id).filter(|vps| !vps.profile.nics.is_empty());
@@ -100,7 +100,7 @@ impl World {
                 && paths.well_since.contains_key(host);
             let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
             // Without the gateway's answers no agent opens a lease that has ended.
-            let may_stay_due = is_copied && !phones.has(*host, Flaw::ProbesDropped);
+            let may_stay_due = is_copied && !phones.has(*host, PathFault::ProbesDropped);
             ((*host, *id), (since, is_due || (was_due && (holds || !cluster.follows(*host)) && may_stay_due)))
         };
         paths.stays = self.judge.guests.keys().filter(|guest| guest.0 == Side::Source).map(stay).collect();

@@ -59,7 +59,7 @@ impl World {
         let lasted = self.source.clock().since(job.started_at);
         let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
         let has_fault = !self.source.is(to.host, |own| own.faults.is_empty())
-            || !self.source.site.phones.flaws.is_empty()
+            || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.fault_at + lasted;
         let excuses = [
             (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Excuse::HostAway),
