@@ -271,7 +271,7 @@ impl Faults {
     }
 
     /// Whether a host is off while the others erase, and must then fetch the remaining data.
-    pub(crate) fn has_sleeper(&self) -> bool {
+    pub(crate) fn has_offline_host(&self) -> bool {
         self.erases() && self.is_on(Class::ShortLog)
     }
 

@@ -28,7 +28,7 @@ use crate::donors::Others;
 use crate::planted::Planted;
 use crate::prng::Prng;
 use crate::spool::SpoolThread;
-use crate::workshop::Workshop;
+use crate::chapter_worker::ChapterWorker;
 
 /// The cluster.
 const CLUSTER: ClusterId = ClusterId::new(*b"simulated hosts!");
@@ -49,7 +49,7 @@ pub(crate) fn first_hosts(count: usize) -> &'static [HostId] {
 
 /// The number of a host's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Life(u32);
+pub(crate) struct ProcessId(u32);
 
 /// Why a host did not start.
 #[derive(Debug, Error)]
@@ -109,14 +109,14 @@ pub(crate) struct Host {
     known: Vec<HostId>,
     pub(crate) clock: HostClock,
     pub(crate) drive: Drive,
-    life: Life,
+    process_id: ProcessId,
     process: Option<Process>,
     /// The process is paused until then.
     pub(crate) resumes_at: Duration,
     /// New writes are not durable before then.
     pub(crate) stalls_until: Duration,
     pub(crate) spool: SpoolThread,
-    pub(crate) workshop: Workshop,
+    pub(crate) chapter_worker: ChapterWorker,
     /// Downtime after its next write has failed.
     pub(crate) down_after_write: Duration,
     pub(crate) health: Health,
@@ -179,12 +179,12 @@ impl Host {
             known,
             clock: HostClock::new(skew),
             drive: drive(id, setup),
-            life: Life(0),
+            process_id: ProcessId(0),
             process: None,
             resumes_at: Duration::ZERO,
             stalls_until: Duration::ZERO,
             spool: SpoolThread::default(),
-            workshop: Workshop::default(),
+            chapter_worker: ChapterWorker::default(),
             down_after_write: Duration::ZERO,
             health: Health::Sound,
             is_spoiled: false,
@@ -199,12 +199,12 @@ impl Host {
     }
 
     /// The current or last process.
-    pub(crate) fn life(&self) -> Life {
-        self.life
+    pub(crate) fn process_id(&self) -> ProcessId {
+        self.process_id
     }
 
-    pub(crate) fn is_life(&self, life: Life) -> bool {
-        self.is_up() && self.life == life
+    pub(crate) fn has_process_id(&self, process_id: ProcessId) -> bool {
+        self.is_up() && self.process_id == process_id
     }
 
     pub(crate) fn node(&self) -> Option<&Node> {
@@ -230,7 +230,7 @@ impl Host {
         let booted = self.try_boot(at, others, prng);
         if booted.is_err() {
             self.spool.end();
-            self.workshop.end();
+            self.chapter_worker.end();
             self.drive.abandon();
         }
         booted
@@ -247,9 +247,9 @@ impl Host {
             (restored.hard_state.commit, first_checked(self.drive.place(), restored.hard_state.commit));
         let repaired = repair(self.drive.place(), &reader, first, others);
         repaired.map_err(|error| BootError::Repair(format!("{error:#}")))?;
-        let sizes = (self.drive.identity(), self.setup.spool_bytes, self.life.0 + 1);
+        let sizes = (self.drive.identity(), self.setup.spool_bytes, self.process_id.0 + 1);
         let spooled = self.spool.open(self.drive.place(), sizes, prng.fork())?;
-        self.life = Life(self.life.0 + 1);
+        self.process_id = ProcessId(self.process_id.0 + 1);
         (self.erases_since, self.first_checked) = (None, first);
         self.clock.restart(at);
         let config = CoreConfig {
@@ -259,7 +259,7 @@ impl Host {
         };
         let (disk, data) = self.drive.place();
         let history = || History::new(Arc::new(disk.clone()), data, reader.clone());
-        self.workshop.open((disk.clone(), data.to_owned()), CLUSTER, history());
+        self.chapter_worker.open((disk.clone(), data.to_owned()), CLUSTER, history());
         let history = history();
         let fold = |folded: &mut Folded, _| state::fold(&history, folded, commit, &mut |_| {});
         let restored_state = state::restore((&history, commit), Folded::default(), others, fold);
@@ -303,7 +303,7 @@ impl Host {
     fn identity(&self, spooled: Option<OriginSequence>) -> Identity {
         let start = match self.setup.planted {
             Planted::ReuseObservationNumbers => 1,
-            Planted::Nothing | Planted::AckBeforeSync | Planted::NewIdOnRetry => self.life.0,
+            Planted::Nothing | Planted::AckBeforeSync | Planted::NewIdOnRetry => self.process_id.0,
         };
         let hosts = self.known.iter().map(|host| KnownHost {
             host: *host,
@@ -324,7 +324,7 @@ impl Host {
     pub(crate) fn end(&mut self, end: End, prng: &mut Prng) {
         self.process = None;
         (self.resumes_at, self.stalls_until) = (Duration::ZERO, Duration::ZERO);
-        let is_fetching = self.workshop.fetches_from().is_some();
+        let is_fetching = self.chapter_worker.fetches_from().is_some();
         self.drive.begin_end(if is_fetching { CHANGES_OF_A_FETCH } else { CHANGES_OF_A_WRITE }, prng);
         // Log, spool and chapters may each have got further than the others.
         let first = prng.below(3);
@@ -332,7 +332,7 @@ impl Host {
             match (first + iteration) % 3 {
                 0 => self.spool.end(),
                 1 => self.drive.abandon(),
-                _ => self.workshop.end(),
+                _ => self.chapter_worker.end(),
             }
         }
         self.drive.end(end, prng);

@@ -47,7 +47,7 @@ mod spool;
 mod tests;
 mod trace;
 mod workload;
-mod workshop;
+mod chapter_worker;
 mod world;
 
 pub use check::{Checker, Violation};
@@ -57,5 +57,5 @@ pub use regressions::regressions;
 pub use servers::{Excused, EngineDefect, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
 pub use trace::Echo;
 pub use world::{
-    Failure, Figures, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,
+    Failure, Counters, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,
 };

@@ -35,7 +35,7 @@ use clap::{ArgGroup, Parser};
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
 use simulation::{
-    Echo, Failure, Figures, Planted, Report, Work, matrix, regressions, run, run_servers, run_with_servers,
+    Echo, Failure, Counters, Planted, Report, Work, matrix, regressions, run, run_servers, run_with_servers,
     scenarios, shared_matrix, shrink,
 };
 
@@ -159,7 +159,7 @@ fn main() -> ExitCode {
 struct Tally {
     done: u64,
     failed: u64,
-    sum: Figures,
+    sum: Counters,
 }
 
 fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> ExitCode {
@@ -193,7 +193,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     tally.done += 1;
     match result {
         Ok(report) => {
-            tally.sum.add(&report.figures);
+            tally.sum.add(&report.counters);
             if arguments.seed.is_some() {
                 print_report(&report);
             }
@@ -239,8 +239,8 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
 }
 
 fn print_report(report: &Report) {
-    let Report { seed, trace_hash, figures } = report;
-    println!("seed {seed} holds; trace {trace_hash:016x}; {figures:?}");
+    let Report { seed, trace_hash, counters } = report;
+    println!("seed {seed} holds; trace {trace_hash:016x}; {counters:?}");
 }
 
 /// Prints the end of the trace, the failure, and the classes of faults that it needs.

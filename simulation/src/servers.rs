@@ -125,7 +125,7 @@ pub(crate) enum Request {
 }
 
 /// The cluster during one step.
-pub(crate) struct Around<'a> {
+pub(crate) struct StepContext<'a> {
     pub(crate) now: Duration,
     /// The state of each host whose process runs and is not paused.
     pub(crate) states: BTreeMap<HostId, &'a Compute>,
@@ -223,33 +223,33 @@ impl Site {
     }
 
     /// Lets every machine work for one step. Returns what the hosts ask of the cluster.
-    pub(crate) fn step(&mut self, around: &Around<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
-        let requests = self.work_for_a_step(around);
-        self.checks.look(Machines { engines: &self.engines, ceph: &self.ceph }, around.now).map(|()| requests)
+    pub(crate) fn step(&mut self, context: &StepContext<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
+        let requests = self.work_for_a_step(context);
+        self.checks.check(Machines { engines: &self.engines, ceph: &self.ceph }, context.now).map(|()| requests)
     }
 
-    fn work_for_a_step(&mut self, around: &Around<'_>) -> Vec<(HostId, Request)> {
+    fn work_for_a_step(&mut self, context: &StepContext<'_>) -> Vec<(HostId, Request)> {
         if self.has_faults {
-            self.inject_faults(around);
+            self.inject_faults(context);
         }
         for host in self.engines.keys().copied().collect::<Vec<_>>() {
-            self.engines.entry(host).and_modify(|engine| engine.pass(&mut self.ceph, around.now));
-            self.fly_late(host, around);
-            if let Some(state) = around.states.get(&host) {
-                self.serve(host, state, around);
+            self.engines.entry(host).and_modify(|engine| engine.pass(&mut self.ceph, context.now));
+            self.advance_late(host, context);
+            if let Some(state) = context.states.get(&host) {
+                self.serve(host, state, context);
             }
         }
-        self.pass_frames(around.now);
+        self.pass_frames(context.now);
         for (_, host, report) in
-            Vec::from_iter(self.late_reports.extract_if(.., |(due, ..)| *due <= around.now))
+            Vec::from_iter(self.late_reports.extract_if(.., |(due, ..)| *due <= context.now))
         {
             self.report(host, report);
         }
         std::mem::take(&mut self.requests)
     }
 
-    fn inject_faults(&mut self, around: &Around<'_>) {
-        for (host, state) in &around.states {
+    fn inject_faults(&mut self, context: &StepContext<'_>) {
+        for (host, state) in &context.states {
             let is_protected = state.servers().any(|vps| vps.is_on && state.replicas(vps).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance(200) {
                 let command = users::protect(&mut self.prng, state, *host);
@@ -261,19 +261,19 @@ impl Site {
             if self.prng.chance(150) {
                 let hosts: Vec<_> = self.engines.keys().copied().collect();
                 let is_away =
-                    |other| !around.states.contains_key(&other) || around.cut.contains(&(*host, other));
+                    |other| !context.states.contains_key(&other) || context.cut.contains(&(*host, other));
                 let rescue = users::rescue(&mut self.prng, state, is_away).filter(|_| !self.is_unattended);
                 let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
                 self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.prng.chance(5) {
                 let down = self.prng.up_to(Duration::from_secs(60));
-                self.kill_service(*host, around.now + down);
+                self.kill_service(*host, context.now + down);
             }
             if self.prng.chance(4) {
                 let long = Absence::Stopped(LONG_LEASE_SECONDS);
                 let absence = if self.prng.chance(300) { Absence::ShutDown } else { long };
-                self.stop_in_order(*host, absence, around.now);
+                self.stop_in_order(*host, absence, context.now);
             }
             if let Some(vps) =
                 state.servers().find(|_| self.prng.chance(20)).filter(|vps| !self.calls.remove(&vps.id))
@@ -330,8 +330,8 @@ impl Site {
     }
 
     /// Why the machines do not match the log yet.
-    pub(crate) fn unrest(&self, now: Duration) -> Option<String> {
+    pub(crate) fn pending_work(&self, now: Duration) -> Option<String> {
         let late = self.late_reports.first().map(|late| format!("{late:?} is on its way"));
-        late.or_else(|| self.checks.unrest(Machines { engines: &self.engines, ceph: &self.ceph }, now))
+        late.or_else(|| self.checks.pending_work(Machines { engines: &self.engines, ceph: &self.ceph }, now))
     }
 }

@@ -2,7 +2,7 @@
 
 use mimalloc::MiMalloc;
 
-use super::{Checker, Failure, Figures, Planted, Report, regressions, run};
+use super::{Checker, Failure, Counters, Planted, Report, regressions, run};
 
 /// The allocator of the product.
 #[global_allocator]
@@ -32,16 +32,16 @@ fn the_seeds_that_failed_last_hold() {
 #[test]
 fn clusters_hold_through_faults_and_come_to_rest() {
     let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
-    let sum = |of: fn(&Figures) -> u64| reports.iter().map(|report| of(&report.figures)).sum::<u64>();
+    let sum = |of: fn(&Counters) -> u64| reports.iter().map(|report| of(&report.counters)).sum::<u64>();
     // Without faults, the simulator would find nothing.
-    assert!(12 < sum(|figures| figures.crashes), "{reports:?}");
-    assert!(120 < sum(|figures| figures.committed), "{reports:?}");
-    assert!(40 < sum(|figures| figures.rejected), "{reports:?}");
-    assert!(12 < sum(|figures| figures.asked_again), "{reports:?}");
-    assert!(1_200 < sum(|figures| figures.entries), "{reports:?}");
-    assert!(120 < sum(|figures| figures.erased), "{reports:?}");
-    assert!(12 < sum(|figures| figures.spoiled), "{reports:?}");
-    assert!(2 < sum(|figures| figures.servers.done), "{reports:?}");
+    assert!(12 < sum(|counters| counters.crashes), "{reports:?}");
+    assert!(120 < sum(|counters| counters.committed), "{reports:?}");
+    assert!(40 < sum(|counters| counters.rejected), "{reports:?}");
+    assert!(12 < sum(|counters| counters.asked_again), "{reports:?}");
+    assert!(1_200 < sum(|counters| counters.entries), "{reports:?}");
+    assert!(120 < sum(|counters| counters.erased), "{reports:?}");
+    assert!(12 < sum(|counters| counters.spoiled), "{reports:?}");
+    assert!(2 < sum(|counters| counters.servers.done), "{reports:?}");
 }
 
 #[test]

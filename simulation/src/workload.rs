@@ -20,7 +20,7 @@ use log_format::time::Timestamp;
 use node::Observation;
 use projections::decide::{BlockItem, CommandBody, Expiry, ListItem, MAX_BATCH};
 
-use crate::host::{Life, address_of};
+use crate::host::{ProcessId, address_of};
 use crate::planted::Planted;
 use crate::prng::Prng;
 
@@ -96,7 +96,7 @@ pub(crate) struct Workload {
     observations: u64,
     tickets: u64,
     /// Requests that wait for an answer.
-    asked: BTreeMap<Ticket, (HostId, Life, Submission)>,
+    asked: BTreeMap<Ticket, (HostId, ProcessId, Submission)>,
     /// Requests that will be repeated.
     to_ask_again: u64,
 }
@@ -216,9 +216,9 @@ impl Workload {
     }
 
     /// Sends a request to a host. The answer has the returned ticket.
-    pub(crate) fn ask(&mut self, host: HostId, life: Life, submission: Submission) -> Ticket {
+    pub(crate) fn ask(&mut self, host: HostId, process_id: ProcessId, submission: Submission) -> Ticket {
         let ticket = self.fresh_ticket();
-        self.asked.insert(ticket, (host, life, submission));
+        self.asked.insert(ticket, (host, process_id, submission));
         ticket
     }
 
@@ -247,11 +247,11 @@ impl Workload {
     }
 
     /// A process ended, so its clients lose their connections. Returns their requests.
-    pub(crate) fn hung_up(&mut self, host: HostId, life: Life) -> Vec<Submission> {
+    pub(crate) fn hung_up(&mut self, host: HostId, process_id: ProcessId) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
             .asked
             .iter()
-            .filter(|(_, (asked, of, _))| (*asked, *of) == (host, life))
+            .filter(|(_, (asked, of, _))| (*asked, *of) == (host, process_id))
             .map(|(ticket, _)| *ticket)
             .collect();
         lost.into_iter().filter_map(|ticket| self.answered(ticket)).collect()

@@ -23,7 +23,7 @@ use projections::decide::chapters::ChapterLimits;
 use crate::check::{Checks, Violation};
 use crate::disk::End;
 use crate::faults::{Class, Fault, Faults};
-use crate::host::{Health, Host, Life, Setup, TICK};
+use crate::host::{Health, Host, ProcessId, Setup, TICK};
 use crate::network::{Network, LinkQuality};
 use crate::planted::Planted;
 use crate::prng::Prng;
@@ -32,7 +32,7 @@ use crate::trace::Trace;
 use crate::workload::{Submission, Workload};
 
 pub use self::damage::is_panic_caught;
-use self::members::{Administrator, Errand};
+use self::members::{Administrator, AdminAction};
 pub use self::phases::{run, run_with, run_with_servers, shrink};
 use self::servers::Servers;
 
@@ -69,12 +69,12 @@ pub struct Report {
     /// Equal for equal runs.
     pub trace_hash: u64,
     /// Counters of the run.
-    pub figures: Figures,
+    pub counters: Counters,
 }
 
 /// Counters of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Figures {
+pub struct Counters {
     /// Events of the world.
     pub events: u64,
     /// Entries of the log.
@@ -113,7 +113,7 @@ pub struct Figures {
     pub time: Duration,
 }
 
-impl Figures {
+impl Counters {
     /// Adds the counters of another run.
     pub fn add(&mut self, other: &Self) {
         let Self {
@@ -176,23 +176,23 @@ pub struct Failure {
 #[derive(Debug)]
 enum Event {
     /// A host handles its inputs.
-    Iteration(HostId, Life),
+    Iteration(HostId, ProcessId),
     /// A host's clock ticks.
-    Tick(HostId, Life),
+    Tick(HostId, ProcessId),
     /// A message arrives.
     Arrives { from: HostId, to: HostId, message: PeerMessage },
     /// A writer starts with its queued jobs.
-    WriterTakes(HostId, Life),
+    WriterTakes(HostId, ProcessId),
     /// A write is complete.
-    WriterFinishes(HostId, Life),
+    WriterFinishes(HostId, ProcessId),
     /// A writer has been idle for a while.
-    WriterIdles(HostId, Life),
+    WriterIdles(HostId, ProcessId),
     /// A spool's thread starts with its queued orders.
-    SpoolTakes(HostId, Life),
+    SpoolTakes(HostId, ProcessId),
     /// Its work is complete.
-    SpoolFinishes(HostId, Life),
+    SpoolFinishes(HostId, ProcessId),
     /// Work on a host's chapters is complete.
-    WorkshopFinishes(HostId, Life),
+    ChapterWorkerFinishes(HostId, ProcessId),
     /// A fault occurs.
     Fault,
     /// A host restarts.
@@ -208,7 +208,7 @@ enum Event {
     /// A sensor reports something.
     Sense(HostId),
     /// The administrator takes care of the members.
-    Errand(Errand),
+    AdminAction(AdminAction),
     /// The hosts work on their virtual servers.
     Servers,
 }
@@ -235,7 +235,7 @@ pub(crate) struct World {
     members: Vec<HostId>,
     administrator: Administrator,
     /// A host that is off while others erase.
-    sleeper: Option<HostId>,
+    offline_host: Option<HostId>,
     /// Sensors report nothing, not even those of newly joined hosts.
     is_calm: bool,
     /// Waiting reads, with their host and start time.
@@ -244,7 +244,7 @@ pub(crate) struct World {
     servers: Option<Servers>,
     checks: Checks,
     trace: Trace,
-    figures: Figures,
+    counters: Counters,
 }
 
 impl World {
@@ -278,14 +278,14 @@ impl World {
             setup,
             members: founders.to_vec(),
             administrator: Administrator::default(),
-            sleeper: None,
+            offline_host: None,
             is_calm: false,
             reads: BTreeMap::new(),
             workload,
             servers: site.map(|site| Servers { site, reads: BTreeMap::new() }),
             checks: Checks::new(founders),
             trace,
-            figures: Figures::default(),
+            counters: Counters::default(),
         }
     }
 
@@ -298,31 +298,31 @@ impl World {
     fn step(&mut self) -> Result<(), Violation> {
         let Some(((at, _), event)) = self.queue.pop_first() else { return Ok(()) };
         self.now = self.now.max(at);
-        self.figures.events += 1;
+        self.counters.events += 1;
         match event {
-            Event::Iteration(host, life) if self.runs(host, life, Event::Iteration) => return self.iteration(host),
-            Event::Tick(host, life) if self.runs(host, life, Event::Tick) => self.tick(host),
-            Event::WriterTakes(host, life) if self.runs(host, life, Event::WriterTakes) => {
+            Event::Iteration(host, process_id) if self.runs(host, process_id, Event::Iteration) => return self.iteration(host),
+            Event::Tick(host, process_id) if self.runs(host, process_id, Event::Tick) => self.tick(host),
+            Event::WriterTakes(host, process_id) if self.runs(host, process_id, Event::WriterTakes) => {
                 return self.writer_takes(host);
             }
-            Event::WriterFinishes(host, life) if self.runs(host, life, Event::WriterFinishes) => {
+            Event::WriterFinishes(host, process_id) if self.runs(host, process_id, Event::WriterFinishes) => {
                 return self.writer_finishes(host);
             }
-            Event::WriterIdles(host, life) if self.runs(host, life, Event::WriterIdles) => {
+            Event::WriterIdles(host, process_id) if self.runs(host, process_id, Event::WriterIdles) => {
                 return self.writer_idles(host);
             }
-            Event::SpoolTakes(host, life) if self.runs(host, life, Event::SpoolTakes) => {
+            Event::SpoolTakes(host, process_id) if self.runs(host, process_id, Event::SpoolTakes) => {
                 self.spool_takes(host)
             }
-            Event::SpoolFinishes(host, life) if self.runs(host, life, Event::SpoolFinishes) => {
+            Event::SpoolFinishes(host, process_id) if self.runs(host, process_id, Event::SpoolFinishes) => {
                 return self.spool_finishes(host);
             }
-            Event::WorkshopFinishes(host, life) if self.runs(host, life, Event::WorkshopFinishes) => {
-                self.workshop_finishes(host)?
+            Event::ChapterWorkerFinishes(host, process_id) if self.runs(host, process_id, Event::ChapterWorkerFinishes) => {
+                self.chapter_worker_finishes(host)?
             }
             Event::Iteration(..)
             | Event::Tick(..)
-            | Event::WorkshopFinishes(..)
+            | Event::ChapterWorkerFinishes(..)
             | Event::SpoolTakes(..)
             | Event::SpoolFinishes(..)
             | Event::WriterTakes(..)
@@ -339,18 +339,18 @@ impl World {
                 self.ask(submission);
             }
             Event::Sense(host) => self.sense(host),
-            Event::Errand(errand) => self.run(errand),
+            Event::AdminAction(admin_action) => self.run(admin_action),
             Event::Servers => return self.step_servers(),
         }
         Ok(())
     }
 
     /// Whether the process still runs. Events for a paused one are held back until it continues.
-    fn runs(&mut self, id: HostId, life: Life, again: fn(HostId, Life) -> Event) -> bool {
-        let Some(host) = self.hosts.get(&id).filter(|host| host.is_life(life)) else { return false };
+    fn runs(&mut self, id: HostId, process_id: ProcessId, again: fn(HostId, ProcessId) -> Event) -> bool {
+        let Some(host) = self.hosts.get(&id).filter(|host| host.has_process_id(process_id)) else { return false };
         let stands = self.now < host.resumes_at;
         if stands {
-            self.held.entry(id).or_default().push(again(id, life));
+            self.held.entry(id).or_default().push(again(id, process_id));
         }
         !stands
     }
@@ -367,8 +367,8 @@ impl World {
     fn tick(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         host.tick();
-        let (next, life) = (host.clock.true_time(TICK), host.life());
-        self.schedule(next, Event::Tick(id, life));
+        let (next, process_id) = (host.clock.true_time(TICK), host.process_id());
+        self.schedule(next, Event::Tick(id, process_id));
         self.plan_iteration(id);
     }
 
@@ -382,9 +382,9 @@ impl World {
     fn plan_iteration(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         if host.plan_iteration() {
-            let life = host.life();
+            let process_id = host.process_id();
             let after = self.prng.up_to(ITERATION_WITHIN);
-            self.schedule(after, Event::Iteration(id, life));
+            self.schedule(after, Event::Iteration(id, process_id));
         }
     }
 
@@ -410,17 +410,17 @@ impl World {
 
     fn ask(&mut self, submission: Submission) {
         let asked = self.host_for(&submission);
-        let up = asked.and_then(|id| Some((id, self.hosts.get(&id).filter(|host| host.is_up())?.life())));
-        let Some((id, life)) = up else { return self.ask_again(submission) };
+        let up = asked.and_then(|id| Some((id, self.hosts.get(&id).filter(|host| host.is_up())?.process_id())));
+        let Some((id, process_id)) = up else { return self.ask_again(submission) };
         self.checks.asked(&submission);
         let (number, command, by, body) = (submission.number, submission.id, submission.by.clone(), submission.body.clone());
         self.trace.line(self.now, format_args!("host {id}: asked {number:?} {command}"));
-        let ticket = self.workload.ask(id, life, submission);
+        let ticket = self.workload.ask(id, process_id, submission);
         self.offer(id, Input::Submit { ticket, id: command, by: by.into(), body });
     }
 
     fn ask_again(&mut self, submission: Submission) {
-        self.figures.asked_again += 1;
+        self.counters.asked_again += 1;
         let submission = self.workload.put_off(submission);
         let gap = self.workload.ask_again_gap();
         self.schedule(gap, Event::AskAgain(submission));
@@ -434,10 +434,10 @@ impl World {
         self.schedule(gap, Event::Sense(id));
         let belongs = self.members.contains(&id);
         let Some(host) = self.hosts.get(&id).filter(|host| belongs && host.is_up()) else { return };
-        let (life, wall) = (host.life(), host.now(self.now).wall);
+        let (process_id, wall) = (host.process_id(), host.now(self.now).wall);
         let (number, observation) = self.workload.observe(id, wall);
         self.trace.line(self.now, format_args!("host {id}: saw {number:?}"));
-        self.checks.observed(id, life, number);
+        self.checks.observed(id, process_id, number);
         if let (Some(source), Some(host)) = (provisional(&observation), self.hosts.get_mut(&id)) {
             host.block_provisionally(source);
             self.trace.line(self.now, format_args!("host {id}: drops {source} for now"));
@@ -495,16 +495,16 @@ impl World {
     /// A process ends, and its clients notice it.
     fn crash(&mut self, id: HostId, end: End, down: Duration) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
-        let life = host.life();
+        let process_id = host.process_id();
         host.end(end, &mut self.prng);
         if let Some(site) = self.site() {
             if matches!(end, End::Killed) { site.kill_process(id) } else { site.cut_power(id) }
         }
         self.held.remove(&id);
         self.reads.retain(|_, (host, _)| *host != id);
-        self.figures.crashes += 1;
+        self.counters.crashes += 1;
         self.trace.line(self.now, format_args!("host {id}: ends, {end:?}"));
-        for submission in self.workload.hung_up(id, life) {
+        for submission in self.workload.hung_up(id, process_id) {
             self.ask_again(submission);
         }
         self.schedule(down, Event::Restart(id));
@@ -525,10 +525,10 @@ impl World {
             Err(error) => return self.refuse(id, &error),
         };
         host.note_booted()?;
-        let (life, applied) = (host.life(), host.applied());
+        let (process_id, applied) = (host.process_id(), host.applied());
         self.trace.line(self.now, format_args!("host {id}: starts, applied {applied}"));
         self.site().into_iter().for_each(|site| site.boot(id));
-        self.schedule(TICK, Event::Tick(id, life));
+        self.schedule(TICK, Event::Tick(id, process_id));
         self.carry_out_all(id, outputs)
     }
 
@@ -546,7 +546,7 @@ impl World {
         let is_over = |event: &Event| {
             matches!(
                 event,
-                Event::Fault | Event::Submission | Event::Read | Event::Sense(_) | Event::Errand(Errand::Join)
+                Event::Fault | Event::Submission | Event::Read | Event::Sense(_) | Event::AdminAction(AdminAction::Join)
             )
         };
         self.queue.retain(|_, event| !is_over(event));

@@ -24,7 +24,7 @@ impl Answers {
 
     /// Checks that each request is in the log at its position. The ledger checks that every host
     /// has this log.
-    pub(super) fn look(&self, ledger: &Ledger) -> Result<(), Violation> {
+    pub(super) fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
         for (id, told) in &self.committed {
             let found = ledger.command(*id);
             ensure(found == Some(*told), Checker::Answers, || {

@@ -25,7 +25,7 @@ impl Batches {
     }
 
     /// Checks an entry that a host has applied.
-    pub(super) fn look(&self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
+    pub(super) fn check(&self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
         let Some(asked) = self.asked.get(&envelope.command) else { return Ok(()) };
         let blocks = envelope.events.iter().filter_map(|recorded| match &recorded.event {
             Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some((blocked.source, blocked.block)),

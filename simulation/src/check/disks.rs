@@ -21,7 +21,7 @@ use crate::workload::{CANARY, ObservationNumber};
 type Signed = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
 
 /// Reads every disk like `palisade log verify`, and compares the seals.
-pub(super) fn look(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
+pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     let signed = std::cell::RefCell::new(Signed::new());
     let check = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
         let known = ((*key, *hash), signature.to_vec());
@@ -34,7 +34,7 @@ pub(super) fn look(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
             Violation::new(Checker::Chapters, format!("host {id}'s disk cannot be verified: {error}"))
         })?;
         ensure(report.is_sound(), Checker::Chapters, || format!("host {id}'s disk: {:?}", report.problems))?;
-        if let (Some(history), Some(node)) = (host.workshop.history(), host.node()) {
+        if let (Some(history), Some(node)) = (host.chapter_worker.history(), host.node()) {
             let states = disk.looked_through(|| node::state::verify(history, node.applied()));
             let problems = states.map_or_else(|error| vec![format!("{error:#}")], |states| states.problems);
             ensure(problems.is_empty(), Checker::State, || {
@@ -58,7 +58,7 @@ pub(super) fn look(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
 }
 
 /// Searches every byte of every disk for attacks that the log has erased.
-pub(super) fn look_for_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result<u64, Violation> {
+pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result<u64, Violation> {
     let Some((upto, last)) = ledger.erased_upto() else { return Ok(0) };
     let mut erased = BTreeSet::new();
     for envelope in ledger.envelopes_upto(last) {

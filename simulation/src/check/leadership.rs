@@ -9,19 +9,19 @@ use log_format::wal::LogPosition;
 
 use super::{Checker, Violation, ensure};
 use crate::disk::Held;
-use crate::host::{Host, Life};
+use crate::host::{Host, ProcessId};
 
 #[derive(Default)]
 pub(super) struct Leadership {
     leaders: BTreeMap<Term, HostId>,
-    commits: BTreeMap<(HostId, Life), LogIndex>,
+    commits: BTreeMap<(HostId, ProcessId), LogIndex>,
     votes: BTreeMap<(HostId, Term), HostId>,
     /// Terms whose leader's log was checked.
     seen: BTreeSet<Term>,
 }
 
 impl Leadership {
-    pub(super) fn look(&mut self, host: HostId, life: Life, status: &Status) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, host: HostId, process_id: ProcessId, status: &Status) -> Result<(), Violation> {
         if status.role == Role::Leader {
             let is_new = !self.leaders.contains_key(&status.term);
             let leader = *self.leaders.entry(status.term).or_insert(host);
@@ -32,7 +32,7 @@ impl Leadership {
                 format!("hosts {leader} and {host} lead term {}", status.term)
             })?;
         }
-        let commit = self.commits.entry((host, life)).or_default();
+        let commit = self.commits.entry((host, process_id)).or_default();
         ensure(*commit <= status.commit, Checker::Leadership, || {
             format!("host {host} had committed {commit}, now {}", status.commit)
         })?;
@@ -48,7 +48,7 @@ impl Leadership {
     }
 
     /// The leader of a term must have everything that was committed in earlier terms.
-    pub(super) fn look_at_log(
+    pub(super) fn check_log(
         &mut self,
         id: HostId,
         host: &Host,

@@ -151,7 +151,7 @@ impl Ledger {
     }
 
     /// Each host's saved state must be the fold of the whole log up to the end of its chapter.
-    fn look_at_states(&mut self, event: &ChapterEvent) -> Result<(), Violation> {
+    fn check_states(&mut self, event: &ChapterEvent) -> Result<(), Violation> {
         if let ChapterEvent::Cut(cut) = event {
             let mut folded = std::mem::take(&mut self.chapter_end);
             let entries = self.envelopes_after(folded.applied()).take_while(|(index, _)| *index <= cut.last);
@@ -199,7 +199,7 @@ impl Ledger {
                 observations.lost(dropped);
             }
             if let Event::Chapter(event) = &recorded.event {
-                self.look_at_states(event)?;
+                self.check_states(event)?;
             }
             if let Event::Chapter(ChapterEvent::Erased(_)) = &recorded.event {
                 self.erased_at = index;

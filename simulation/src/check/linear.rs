@@ -112,7 +112,7 @@ impl Changes {
         }
     }
 
-    pub(super) fn look(&self) -> Result<(), Violation> {
+    pub(super) fn check(&self) -> Result<(), Violation> {
         let holds = is_linearizable(&self.operations, 0, Use::apply);
         ensure(holds, Checker::Linear, || format!("no order explains {:?}", self.operations))
     }

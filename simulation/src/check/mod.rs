@@ -62,7 +62,7 @@ use self::observations::Observations;
 pub(crate) use self::observations::Room;
 use self::protection::Protection;
 use crate::disk::Held;
-use crate::host::{Host, Life};
+use crate::host::{Host, ProcessId};
 use crate::workload::{ObservationNumber, Submission};
 
 /// The check that found a violation.
@@ -129,7 +129,7 @@ pub(crate) struct Checks {
 }
 
 struct Watched {
-    life: Life,
+    process_id: ProcessId,
     applied: LogIndex,
     protection: Protection,
     /// It has read entries whose attacks were already erased.
@@ -170,8 +170,8 @@ impl Checks {
     }
 
     /// Notes an observation on a host.
-    pub(crate) fn observed(&mut self, host: HostId, life: Life, number: ObservationNumber) {
-        self.observations.made(host, life, number);
+    pub(crate) fn observed(&mut self, host: HostId, process_id: ProcessId, number: ObservationNumber) {
+        self.observations.made(host, process_id, number);
     }
 
     /// Notes that a host's spool has written a record, or has no room for it.
@@ -190,7 +190,7 @@ impl Checks {
     }
 
     /// Checks a message between hosts.
-    pub(crate) fn said(
+    pub(crate) fn check_message(
         &mut self,
         from: HostId,
         promise: Option<Promise>,
@@ -206,10 +206,10 @@ impl Checks {
     pub(crate) fn after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
         let Some(node) = host.node() else { return Ok(()) };
         let status = node.consensus();
-        self.leadership.look(id, host.life(), &status)?;
-        self.leadership.look_at_log(id, host, &status, self.ledger.last_position())?;
+        self.leadership.check(id, host.process_id(), &status)?;
+        self.leadership.check_log(id, host, &status, self.ledger.last_position())?;
         let applied = node.applied();
-        let watched = self.watch(id, host.life());
+        let watched = self.watch(id, host.process_id());
         ensure(watched.applied <= applied && applied <= status.commit, Checker::Leadership, || {
             format!("host {id} applied {applied} of {}, after {}", status.commit, watched.applied)
         })?;
@@ -218,19 +218,19 @@ impl Checks {
         }
         self.read_applied(id, host, applied)?;
         self.compare_state(id, node)?;
-        let watched = self.watch(id, host.life());
-        watched.protection.look(id, node.model())
+        let watched = self.watch(id, host.process_id());
+        watched.protection.check(id, node.model())
     }
 
-    fn watch(&mut self, id: HostId, life: Life) -> &mut Watched {
+    fn watch(&mut self, id: HostId, process_id: ProcessId) -> &mut Watched {
         let fresh = || Watched {
-            life,
+            process_id,
             applied: LogIndex::new(0),
             protection: Protection::default(),
             lacks_erased: false,
         };
         let watched = self.watched.entry(id).or_insert_with(fresh);
-        if watched.life != life {
+        if watched.process_id != process_id {
             *watched = fresh();
         }
         watched
@@ -238,7 +238,7 @@ impl Checks {
 
     /// Reads the newly applied entries from the host's own disk.
     fn read_applied(&mut self, id: HostId, host: &Host, applied: LogIndex) -> Result<(), Violation> {
-        let from = self.watch(id, host.life()).applied.next();
+        let from = self.watch(id, host.process_id()).applied.next();
         // A host that goes on from another's state has yet to fetch the old chapters.
         let is_whole = host.node().is_some_and(Node::has_whole_log);
         let first =
@@ -251,14 +251,14 @@ impl Checks {
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
             if index < first || envelope.iter().flat_map(|own| &own.events).any(is_erased) {
                 envelope = self.ledger.envelope_at(index);
-                self.watch(id, host.life()).lacks_erased |= first <= index;
+                self.watch(id, host.process_id()).lacks_erased |= first <= index;
             }
             if let Some(envelope) = envelope {
-                self.batches.look(index, &envelope)?;
-                self.watch(id, host.life()).protection.fold(&envelope);
+                self.batches.check(index, &envelope)?;
+                self.watch(id, host.process_id()).protection.fold(&envelope);
             }
         }
-        self.watch(id, host.life()).applied = applied;
+        self.watch(id, host.process_id()).applied = applied;
         Ok(())
     }
 
@@ -308,8 +308,8 @@ impl Checks {
 
     /// Checks everything again when all hosts are at rest. Returns the number of erased attacks.
     pub(crate) fn at_end(&mut self, hosts: &BTreeMap<HostId, Host>) -> Result<u64, Violation> {
-        self.answers.look(&self.ledger)?;
-        self.changes.look()?;
+        self.answers.check(&self.ledger)?;
+        self.changes.check()?;
         let missing = self.missing_of(hosts);
         ensure(missing.is_empty(), Checker::Observations, || format!("lost: {missing:?}"))?;
         let rebuilt = self.ledger.rebuild();
@@ -322,7 +322,7 @@ impl Checks {
             ensure(state_hash(node) == rebuilt, Checker::State, || {
                 format!("host {id} differs from rebuilt models")
             })?;
-            Protection::look_at_kernel(*id, host)?;
+            Protection::check_kernel(*id, host)?;
             for entry in durable(*id, host, LogIndex::new(1), node.applied())? {
                 self.ledger.take(*id, entry, &mut self.observations)?;
             }
@@ -332,14 +332,14 @@ impl Checks {
             .filter(|(id, host)| host.is_up() && !is_removed.contains(id))
             .map(|(id, host)| (*id, host))
             .collect();
-        disks::look(&up)?;
-        disks::look_for_erased(&self.ledger, &up)
+        disks::check(&up)?;
+        disks::check_erased(&self.ledger, &up)
     }
 }
 
 /// The entries up to an index on a host's disk.
 fn durable(id: HostId, host: &Host, from: LogIndex, upto: LogIndex) -> Result<Vec<LogEntry>, Violation> {
-    let Some(history) = host.workshop.history() else { return Ok(Vec::new()) };
+    let Some(history) = host.chapter_worker.history() else { return Ok(Vec::new()) };
     // The host itself must find damaged data.
     let (disk, _) = host.drive.place();
     let read = || history.iter(from, upto.next()).collect();
@@ -365,6 +365,6 @@ fn envelope(entry: &LogEntry) -> Result<Option<Envelope>, Violation> {
 }
 
 /// The last committed and applied index of a host, for the trace.
-pub(crate) fn picture(status: &Status, applied: LogIndex) -> String {
+pub(crate) fn status_line(status: &Status, applied: LogIndex) -> String {
     format!("{:?} term {} commit {} applied {applied}", status.role, status.term, status.commit)
 }

@@ -9,7 +9,7 @@ use node::wire;
 use projections::decide::CommandBody;
 
 use super::{Checker, Violation, ensure};
-use crate::host::{Health, Host, Life};
+use crate::host::{Health, Host, ProcessId};
 use crate::workload::ObservationNumber;
 
 /// Number of missing observations that are described.
@@ -17,7 +17,7 @@ const TOLD: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Observations {
-    made: BTreeMap<ObservationNumber, (HostId, Life)>,
+    made: BTreeMap<ObservationNumber, (HostId, ProcessId)>,
     recorded: BTreeMap<ObservationNumber, LogIndex>,
     /// The last recorded observation of each host.
     last: BTreeMap<HostId, ObservationNumber>,
@@ -59,8 +59,8 @@ fn number_of(record: &SpoolRecord) -> Option<ObservationNumber> {
 }
 
 impl Observations {
-    pub(super) fn made(&mut self, host: HostId, life: Life, number: ObservationNumber) {
-        self.made.insert(number, (host, life));
+    pub(super) fn made(&mut self, host: HostId, process_id: ProcessId, number: ObservationNumber) {
+        self.made.insert(number, (host, process_id));
     }
 
     pub(super) fn recorded(
@@ -119,12 +119,12 @@ impl Observations {
         let is_said = |number: &ObservationNumber| {
             self.refused.get(number).is_some_and(|refused| self.is_lost(refused))
         };
-        let seen = self.made.iter().filter(|(number, (host, life))| {
+        let seen = self.made.iter().filter(|(number, (host, process_id))| {
             is_missing(number)
                 && is_owed(*host)
                 && !is_said(number)
                 && !self.spooled.contains_key(number)
-                && hosts.get(host).is_some_and(|host| host.is_life(*life))
+                && hosts.get(host).is_some_and(|host| host.has_process_id(*process_id))
         });
         let is_readable = |host: &Host| host.health != Health::Lost;
         let spooled = self.spooled.iter().filter(|(number, spooled)| {

@@ -105,7 +105,7 @@ impl Protection {
 
     /// Compares the product's plan at the time of the log's last entry. Until then the log drops
     /// expired blocks, which a host with a slow clock may still have.
-    pub(super) fn look(&self, host: HostId, model: &Model) -> Result<(), Violation> {
+    pub(super) fn check(&self, host: HostId, model: &Model) -> Result<(), Violation> {
         let now = model.last_accepted_at();
         let plan = firewall::desired(model, host, now);
         let of = |soft: bool| -> BTreeMap<IpAddr, Timestamp> {
@@ -127,7 +127,7 @@ impl Protection {
     }
 
     /// At rest, a kernel that got single changes must have what the whole plan says.
-    pub(super) fn look_at_kernel(id: HostId, host: &Host) -> Result<(), Violation> {
+    pub(super) fn check_kernel(id: HostId, host: &Host) -> Result<(), Violation> {
         let (Some(node), Some(kernel)) = (host.node(), host.kernel()) else { return Ok(()) };
         let model = node.model();
         let now = model.last_accepted_at();

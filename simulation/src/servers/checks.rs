@@ -198,7 +198,7 @@ impl Checks {
     }
 
     /// Checks that no server is on the network from two hosts, or written by two.
-    pub(super) fn look(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
         holds(foreign.is_none(), || format!("two hosts write into one image: {foreign:?}"))?;
         let mut hosts: BTreeMap<VpsId, HostId> = BTreeMap::new();
@@ -223,7 +223,7 @@ impl Checks {
     }
 
     /// The first thing that is unfinished, or that differs between the log and the engines.
-    pub(super) fn unrest(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
+    pub(super) fn pending_work(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
         let state = self.model.compute();
         if let Some(job) = state.open_jobs().next() {
             return Some(format!("the job {} ({}) stays at {:?}", job.id, job.work.name(), job.step()));

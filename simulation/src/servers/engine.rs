@@ -41,7 +41,7 @@ pub(super) struct Engine {
     /// The service is down until then.
     back_at: Option<Duration>,
     /// Counts the ends of the service.
-    pub(super) life: u32,
+    pub(super) process_id: u32,
     /// Requests for whose answer no process waits.
     pub(super) late: Vec<Flight>,
     pools: BTreeSet<String>,
@@ -108,7 +108,7 @@ impl Engine {
     }
 
     pub(super) fn kill(&mut self, until: Duration) {
-        (self.back_at, self.life) = (self.back_at.max(Some(until)), self.life + 1);
+        (self.back_at, self.process_id) = (self.back_at.max(Some(until)), self.process_id + 1);
         self.late.clear();
         self.late_grant = None;
     }

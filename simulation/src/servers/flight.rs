@@ -11,7 +11,7 @@ use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
 use super::engine::problem;
-use super::{Around, STEP, Site};
+use super::{StepContext, STEP, Site};
 
 /// The longest delay of a request's begin or end while faults are injected; most take far less.
 const SLOWEST: Duration = Duration::from_secs(12);
@@ -32,16 +32,16 @@ pub(super) struct Flight {
     /// When the request next advances: it begins, or it ends.
     pub(super) due: Duration,
     /// Which run of the engine service took the request. A restarted service does not answer it.
-    life: u32,
+    process_id: u32,
     pub(super) has_begun: bool,
     /// The writes of the machine that the source of a live move has handed over.
     handed_over: Option<u64>,
 }
 
 /// Whether a request is still in flight, or has ended with this report.
-pub(super) enum Flown {
-    OnItsWay,
-    Landed(Option<Report>),
+pub(super) enum FlightStatus {
+    Pending,
+    Finished(Option<Report>),
 }
 
 impl Flight {
@@ -52,8 +52,8 @@ impl Flight {
 
 impl Site {
     pub(super) fn launch(&mut self, host: HostId, planned: PlannedAction, now: Duration) -> Flight {
-        let life = self.engines.get(&host).map_or(0, |engine| engine.life);
-        Flight { planned, since: now, due: now + self.delay(), life, has_begun: false, handed_over: None }
+        let process_id = self.engines.get(&host).map_or(0, |engine| engine.process_id);
+        Flight { planned, since: now, due: now + self.delay(), process_id, has_begun: false, handed_over: None }
     }
 
     fn delay(&mut self) -> Duration {
@@ -83,26 +83,26 @@ impl Site {
         }
     }
 
-    pub(super) fn fly_late(&mut self, host: HostId, around: &Around<'_>) {
+    pub(super) fn advance_late(&mut self, host: HostId, context: &StepContext<'_>) {
         if let Some(engine) = self.engines.get_mut(&host)
-            && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= around.now)
+            && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= context.now)
         {
-            let _unheard = engine.finish(&mut self.ceph, &request, around.now);
+            let _unheard = engine.finish(&mut self.ceph, &request, context.now);
         }
         let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
         for mut flight in late.unwrap_or_default() {
-            if let Flown::OnItsWay = self.fly(host, &mut flight, around) {
+            if let FlightStatus::Pending = self.advance(host, &mut flight, context) {
                 self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
             }
         }
     }
 
-    pub(super) fn fly(&mut self, host: HostId, flight: &mut Flight, around: &Around<'_>) -> Flown {
-        if around.now < flight.due {
-            return Flown::OnItsWay;
+    pub(super) fn advance(&mut self, host: HostId, flight: &mut Flight, context: &StepContext<'_>) -> FlightStatus {
+        if context.now < flight.due {
+            return FlightStatus::Pending;
         }
         let is_served =
-            self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.life == flight.life);
+            self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.process_id == flight.process_id);
         let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
@@ -122,13 +122,13 @@ impl Site {
             }
             Action::Routine(request)
                 if !flight.has_begun
-                    && let Err(problem) = self.snapshot(host, request, around.now) =>
+                    && let Err(problem) = self.snapshot(host, request, context.now) =>
             {
                 Some(planned.report(Err(problem)))
             }
             Action::Transfer(request) | Action::Routine(request) => {
-                match self.is_accepted(host, request, flight, around) {
-                    None => return Flown::OnItsWay,
+                match self.is_accepted(host, request, flight, context) {
+                    None => return FlightStatus::Pending,
                     Some(false) => Some(planned.report(Err(problem(ProblemCode::TargetUnreachable)))),
                     Some(true) => {
                         self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
@@ -136,29 +136,29 @@ impl Site {
                 }
             }
             Action::RunCommand(job) | Action::AwaitService(job) => {
-                self.update(host, *job, flight, around).map(|result| planned.report_step(result))
+                self.update(host, *job, flight, context).map(|result| planned.report_step(result))
             }
             Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::Tried(true)))),
             Action::CheckHardware(_) | Action::AwaitArrival(_) => {
                 flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done)))
             }
             Action::Migrate(machine) => {
-                self.migrate(host, machine, flight, around).map(|answer| planned.report(answer))
+                self.migrate(host, machine, flight, context).map(|answer| planned.report(answer))
             }
             Action::Remote(job) => {
                 let Some(result) = self.outside.steps.entry((host, *job)).or_default().take() else {
-                    return Flown::OnItsWay;
+                    return FlightStatus::Pending;
                 };
                 self.outside.steps.remove(&(host, *job));
                 Some(planned.report_step(result))
             }
             Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
-                self.execute(host, flight, around.now).transpose().map(|answer| planned.report(answer))
+                self.execute(host, flight, context.now).transpose().map(|answer| planned.report(answer))
             }
         };
         let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
-        (flight.has_begun, flight.due) = (true, around.now + self.delay().max(sending));
-        report.map_or(Flown::OnItsWay, Flown::Landed)
+        (flight.has_begun, flight.due) = (true, context.now + self.delay().max(sending));
+        report.map_or(FlightStatus::Pending, FlightStatus::Finished)
     }
 
     /// A step of an update. The program `false` fails, every second time without a change, and
@@ -168,9 +168,9 @@ impl Site {
         host: HostId,
         id: JobId,
         flight: &Flight,
-        around: &Around<'_>,
+        context: &StepContext<'_>,
     ) -> Option<Result<Output, Problem>> {
-        let state = around.states.get(&host)?;
+        let state = context.states.get(&host)?;
         let (job, failed) = (state.job(id)?, Some(Err(problem(ProblemCode::EngineFailed))));
         let program = state.update_of(job)?.program.as_str();
         let runs = self
@@ -181,7 +181,7 @@ impl Site {
         if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
             return failed;
         }
-        (flight.since + UPDATE_STEP_TAKES <= around.now && flight.has_begun).then_some(())?;
+        (flight.since + UPDATE_STEP_TAKES <= context.now && flight.has_begun).then_some(())?;
         let exit_code = Some(u8::from(program == "false"));
         match (is_command, program) {
             (true, _) => {
@@ -260,10 +260,10 @@ impl Site {
         host: HostId,
         machine: &LiveMove,
         flight: &mut Flight,
-        around: &Around<'_>,
+        context: &StepContext<'_>,
     ) -> Option<Result<EngineResponse, Problem>> {
         let LiveMove { from, fence, definition } = machine;
-        let is_connected = around.states.contains_key(from) && !around.cut.contains(&(*from, host));
+        let is_connected = context.states.contains_key(from) && !context.cut.contains(&(*from, host));
         if !flight.has_begun {
             let source = self.engines.get_mut(from).filter(|source| is_connected && source.is_up());
             flight.handed_over = source.and_then(|source| source.hand_over(&mut self.ceph, *fence).ok());
@@ -276,7 +276,7 @@ impl Site {
         let answer = target.finish(
             &mut self.ceph,
             &EngineRequest::Migration(MigrationRequest::Conclude(*fence)),
-            around.now,
+            context.now,
         );
         Some(
             answer
@@ -292,16 +292,16 @@ impl Site {
         host: HostId,
         sent: &TransferRequest,
         flight: &Flight,
-        around: &Around<'_>,
+        context: &StepContext<'_>,
     ) -> Option<bool> {
         let to = sent.to_host;
-        let is_open = self.engines.get(&to)?.is_up() && !around.cut.contains(&(host, to));
-        let Some(state) = around.states.get(&to).filter(|_| is_open) else { return Some(false) };
+        let is_open = self.engines.get(&to)?.is_up() && !context.cut.contains(&(host, to));
+        let Some(state) = context.states.get(&to).filter(|_| is_open) else { return Some(false) };
         if flight.has_begun || to == host {
             return Some(true);
         }
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
-            return (flight.due + CONNECT_WITHIN < around.now).then_some(false);
+            return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
         Some(expected_transfer(state, host, (sent.job, sent.fence.vps)).is_some_and(|wanted| wanted == *sent))
     }

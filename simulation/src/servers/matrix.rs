@@ -13,7 +13,7 @@ use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRe
 use projections::plan::servers::ActionKey;
 
 use super::engine::{POOL, SHARED};
-use super::plain::{DISRUPTIONS, Disruption, Plain};
+use super::plain::{DISRUPTIONS, Disruption, PlainCluster};
 use super::shell::Moment;
 use super::{SETTLED_WITHIN, Work, users};
 use crate::check::{Checker, Violation, ensure};
@@ -119,7 +119,7 @@ pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
 
 /// Each kind comes with the cluster in which it begins, and with what stands before its name.
 fn run<'a>(
-    kinds: impl IntoIterator<Item = (Kind, &'a Plain, &'a str)>,
+    kinds: impl IntoIterator<Item = (Kind, &'a PlainCluster, &'a str)>,
     one_in: u64,
 ) -> Result<BTreeMap<String, Work>, Violation> {
     let (mut cases, mut all) = (0_u64, BTreeMap::<String, Work>::new());
@@ -157,8 +157,8 @@ fn run<'a>(
 
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
 /// The server has a lease, and waits for a person all the same, since its point is too old.
-pub(super) fn prepare() -> Result<Plain, Violation> {
-    let mut plain = Plain::new(0, None)?;
+pub(super) fn prepare() -> Result<PlainCluster, Violation> {
+    let mut plain = PlainCluster::new(0, None)?;
     plain.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
@@ -184,7 +184,7 @@ pub(super) fn prepare() -> Result<Plain, Violation> {
     Ok(plain)
 }
 
-pub(super) fn submit(plain: &mut Plain, command: ComputeCommand) -> Result<(), Violation> {
+pub(super) fn submit(plain: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
     let refused = plain.ask(HOME, command)?;
     ensure(refused.is_none(), Checker::Servers, || format!("a command is refused: {refused:?}"))
 }
@@ -193,11 +193,11 @@ pub(super) fn absent(what: &str) -> Violation {
     Violation::new(Checker::Servers, format!("{what} is not there"))
 }
 
-fn job(plain: &Plain, id: JobId) -> Result<&Job, Violation> {
+fn job(plain: &PlainCluster, id: JobId) -> Result<&Job, Violation> {
     plain.state().job(id).ok_or_else(|| absent("the job"))
 }
 
-pub(super) fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -> Result<T, Violation> {
+pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -> Option<T>) -> Result<T, Violation> {
     let end = plain.now + SETTLED_WITHIN;
     while plain.now < end {
         if let Some(found) = level(plain) {
@@ -208,7 +208,7 @@ pub(super) fn until<T>(plain: &mut Plain, level: impl Fn(&Plain) -> Option<T>) -
     Err(absent("a moment of the matrix"))
 }
 
-fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
+fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
     let vps = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
     let backup = plain.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
@@ -276,19 +276,19 @@ fn begin(plain: &mut Plain, kind: Kind) -> Result<JobId, Violation> {
     until(plain, |plain| plain.state().open_jobs().next().map(|job| job.id))
 }
 
-fn is_in_shared_pool(plain: &Plain) -> bool {
+fn is_in_shared_pool(plain: &PlainCluster) -> bool {
     plain.state().servers().any(|vps| vps.place.pool == SHARED)
 }
 
-fn other_pool(plain: &Plain) -> PoolRef {
+fn other_pool(plain: &PlainCluster) -> PoolRef {
     PoolRef { host: HOME, pool: if is_in_shared_pool(plain) { POOL } else { SHARED }.to_owned() }
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
-fn machine(plain: &mut Plain) -> Result<VpsId, Violation> {
+fn machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
     plain.site.engines.values_mut().for_each(|engine| engine.has_machines = true);
     let has_pool =
-        |plain: &Plain, host| plain.state().host(host).is_some_and(|known| 1 < known.survey.pools.len());
+        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.survey.pools.len());
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
     let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
     let new = NewVps::named("machine", Source::Image("/disk".to_owned()));
@@ -304,7 +304,7 @@ fn machine(plain: &mut Plain) -> Result<VpsId, Violation> {
     plain.state().named("machine").map(|vps| vps.id).ok_or_else(|| absent("the machine"))
 }
 
-fn moved_machine(plain: &mut Plain) -> Result<VpsId, Violation> {
+fn moved_machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
     let id = machine(plain)?;
     for command in [ComputeCommand::MoveLive(id, VAULT), ComputeCommand::Run("geo".to_owned())] {
         submit(plain, command)?;
@@ -314,7 +314,7 @@ fn moved_machine(plain: &mut Plain) -> Result<VpsId, Violation> {
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
-fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violation> {
+fn replica_without_base(plain: &mut PlainCluster, vps: VpsId) -> Result<PointId, Violation> {
     submit(plain, ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
     for _ in 0..2 {
         submit(plain, ComputeCommand::Run("geo".to_owned()))?;
@@ -326,7 +326,7 @@ fn replica_without_base(plain: &mut Plain, vps: VpsId) -> Result<PointId, Violat
 
 /// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
-fn reach(plain: &mut Plain, id: JobId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
+fn reach(plain: &mut PlainCluster, id: JobId, (step, moment): (Step, Moment)) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
         let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));
@@ -344,7 +344,7 @@ fn interferences(job: &Job, doer: HostId) -> Vec<Interference> {
     [doer].into_iter().chain(other).flat_map(disruptions).chain([Interference::Cancel]).collect()
 }
 
-fn suffer(plain: &mut Plain, id: JobId, interference: Interference) -> Result<Work, Violation> {
+fn suffer(plain: &mut PlainCluster, id: JobId, interference: Interference) -> Result<Work, Violation> {
     match interference {
         // Some jobs cannot be undone.
         Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),

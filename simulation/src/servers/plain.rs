@@ -14,7 +14,7 @@ use projections::decide::{
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::watch::VANISHED_AFTER;
 
-use super::{Around, EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
+use super::{StepContext, EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
 use crate::check::{Checker, Violation, ensure};
 use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
@@ -74,7 +74,7 @@ struct Follower {
 }
 
 #[derive(Clone)]
-pub(super) struct Plain {
+pub(super) struct PlainCluster {
     pub(super) site: Site,
     pub(super) now: Duration,
     pub(super) prng: Prng,
@@ -101,7 +101,7 @@ pub(super) fn has_agents(seed: u64) -> bool {
 
 /// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
 pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) -> Result<Work, Violation> {
-    let mut plain = Plain::new(seed, defect)?;
+    let mut plain = PlainCluster::new(seed, defect)?;
     if has_agents(seed) && !seed.is_multiple_of(4) {
         plain.connect_phones()?;
     }
@@ -113,7 +113,7 @@ pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) 
     result.map(|()| plain.site.work())
 }
 
-impl Plain {
+impl PlainCluster {
     pub(super) fn new(seed: u64, defect: Option<EngineDefect>) -> Result<Self, Violation> {
         let (mut prng, hosts) = (Prng::new(seed), first_hosts(3));
         let mut plain = Self {
@@ -241,8 +241,8 @@ impl Plain {
             if back < self.now
                 && self.in_flight.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
             {
-                let Some(unrest) = self.site.unrest(self.now) else { return Ok(()) };
-                ensure(self.now < end, Checker::Liveness, || unrest)?;
+                let Some(pending_work) = self.site.pending_work(self.now) else { return Ok(()) };
+                ensure(self.now < end, Checker::Liveness, || pending_work)?;
             }
         }
     }
@@ -251,23 +251,23 @@ impl Plain {
         self.now += STEP;
         let now = self.now;
         self.deliver()?;
-        self.keep_house()?;
+        self.run_housekeeping()?;
         let last = self.states.len() - 1;
         let unplugged = self.hosts.iter().filter(|(_, host)| now < host.unplugged_until);
         self.site.phones.without_uplink = unplugged.map(|(id, _)| *id).collect();
-        let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
+        let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
         for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.down_until <= now) {
             self.site.boot(*id);
             if now < host.cut_until {
                 let others = first_hosts(3).iter().filter(|other| *other != id && now < host.apart_until);
-                around.cut.extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
+                context.cut.extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
             } else {
                 host.heard_at = now;
                 host.applied = if host.lags_until <= now { last } else { host.applied };
             }
-            around.states.extend(self.states.get(host.applied).map(|state| (*id, &**state)));
+            context.states.extend(self.states.get(host.applied).map(|state| (*id, &**state)));
         }
-        for (host, request) in self.site.step(&around)? {
+        for (host, request) in self.site.step(&context)? {
             if let Request::End(absence) = request {
                 let away = self.hosts.get_mut(&host).and_then(|host| host.absence.take());
                 let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
@@ -305,7 +305,7 @@ impl Plain {
         Ok(())
     }
 
-    fn keep_house(&mut self) -> Result<(), Violation> {
+    fn run_housekeeping(&mut self) -> Result<(), Violation> {
         for (host, heard_at) in self.hosts.iter().map(|(id, host)| (*id, host.heard_at)).collect::<Vec<_>>() {
             let is_silent = heard_at + inactive_after(self.state(), host) <= self.now;
             if self.site.model().host_is_active(host) == Some(is_silent) {

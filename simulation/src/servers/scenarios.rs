@@ -11,13 +11,13 @@ use projections::decide::{ComputeCommand, IdleWork, NewVps, Report, Vps, VpsChan
 use projections::plan::servers::ActionKey;
 
 use super::matrix::{HOME, STANDBY, VAULT, absent, prepare, submit, until};
-use super::plain::{Disruption, Plain};
+use super::plain::{Disruption, PlainCluster};
 use super::shell::Moment;
 use super::users;
 use crate::check::{Checker, Violation, ensure};
 
 type Checked = Result<(), Violation>;
-type Scenario = (&'static str, fn(&mut Scene) -> Checked);
+type Scenario = (&'static str, fn(&mut Fixture) -> Checked);
 
 macro_rules! named {
     ($($scenario:ident,)+) => { &[$((stringify!($scenario), $scenario),)+] };
@@ -61,12 +61,12 @@ pub fn scenarios() -> Result<usize, Violation> {
     let plain = prepare()?;
     let pbx = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
     for (name, scenario) in SCENARIOS {
-        let mut scene = Scene { plain: plain.clone(), pbx };
-        let played = scenario(&mut scene).and_then(|()| scene.plain.settle());
+        let mut fixture = Fixture { plain: plain.clone(), pbx };
+        let played = scenario(&mut fixture).and_then(|()| fixture.plain.settle());
         played.map_err(|Violation { checker, detail }| {
             Violation::new(
                 checker,
-                format!("{}\n{name}: {detail}", Vec::from_iter(scene.plain.tail()).join("\n")),
+                format!("{}\n{name}: {detail}", Vec::from_iter(fixture.plain.tail()).join("\n")),
             )
         })?;
     }
@@ -74,8 +74,8 @@ pub fn scenarios() -> Result<usize, Violation> {
 }
 
 /// A cluster whose server `pbx` runs at `HOME`, and has a recovery point at `STANDBY`.
-struct Scene {
-    plain: Plain,
+struct Fixture {
+    plain: PlainCluster,
     pbx: VpsId,
 }
 
@@ -83,7 +83,7 @@ fn expect(condition: bool, what: &str) -> Checked {
     ensure(condition, Checker::Servers, || format!("expected that {what}"))
 }
 
-impl Scene {
+impl Fixture {
     fn ask(&mut self, command: ComputeCommand) -> Checked {
         submit(&mut self.plain, command)
     }
@@ -113,7 +113,7 @@ impl Scene {
         (0..2 * seconds).try_for_each(|_| self.plain.step())
     }
 
-    fn until(&mut self, holds: impl Fn(&Plain) -> bool) -> Checked {
+    fn until(&mut self, holds: impl Fn(&PlainCluster) -> bool) -> Checked {
         until(&mut self.plain, |plain| holds(plain).then_some(()))
     }
 
@@ -150,292 +150,292 @@ impl Scene {
     }
 }
 
-fn serving_host(plain: &Plain, vps: VpsId) -> Option<HostId> {
+fn serving_host(plain: &PlainCluster, vps: VpsId) -> Option<HostId> {
     plain.site.engines.iter().find(|(_, engine)| engine.is_plugged_in(vps, plain.now)).map(|(host, _)| *host)
 }
 
-fn a_server_fails_over_and_its_copies_follow_it(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_after(25, Some(STANDBY))?;
-    scene.pass(20)?;
-    scene.expect_copies_at(VAULT)?;
-    scene.pass(45)?;
-    scene.expect_copies_at(HOME)?;
-    scene.ask(ComputeCommand::Move(scene.pbx, None))?;
-    scene.expect_after(60, Some(HOME))?;
-    scene.expect_copies_at(STANDBY)
+fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_after(25, Some(STANDBY))?;
+    fixture.pass(20)?;
+    fixture.expect_copies_at(VAULT)?;
+    fixture.pass(45)?;
+    fixture.expect_copies_at(HOME)?;
+    fixture.ask(ComputeCommand::Move(fixture.pbx, None))?;
+    fixture.expect_after(60, Some(HOME))?;
+    fixture.expect_copies_at(STANDBY)
 }
 
-fn a_short_cut_unplugs_a_server_and_does_not_stop_it(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    let before = scene.vps()?.condition.clone();
-    scene.inject(HOME, Disruption::CutOff, 12);
-    scene.expect_after(11, None)?;
-    scene.expect_after(10, Some(HOME))?;
-    expect(scene.vps()?.condition == before, "the server has run all the time")
+fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    let before = fixture.vps()?.condition.clone();
+    fixture.inject(HOME, Disruption::CutOff, 12);
+    fixture.expect_after(11, None)?;
+    fixture.expect_after(10, Some(HOME))?;
+    expect(fixture.vps()?.condition == before, "the server has run all the time")
 }
 
-fn a_dead_engine_service_leads_to_a_failover(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(HOME, Disruption::Service, 60);
-    scene.expect_after(40, Some(STANDBY))
+fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(HOME, Disruption::Service, 60);
+    fixture.expect_after(40, Some(STANDBY))
 }
 
-fn a_takeover_counts_from_the_last_renewal(scene: &mut Scene) -> Checked {
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_after(30, None)?;
-    scene.take_over(STANDBY)?;
-    scene.expect_after(7, Some(STANDBY))
+fn a_takeover_counts_from_the_last_renewal(fixture: &mut Fixture) -> Checked {
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_after(30, None)?;
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(7, Some(STANDBY))
 }
 
-fn a_new_leader_counts_from_its_election(scene: &mut Scene) -> Checked {
-    scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
-    scene.pass(1)?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.plain.elect();
-    scene.take_over(STANDBY)?;
-    scene.expect_after(20, Some(STANDBY))
+fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
+    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.pass(1)?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.plain.elect();
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(20, Some(STANDBY))
 }
 
-fn a_frozen_host_gets_no_lease_from_an_old_answer(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
-    scene.inject(HOME, Disruption::Pause, 30);
-    scene.pass(1)?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_after(35, Some(STANDBY))
+fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.inject(HOME, Disruption::Pause, 30);
+    fixture.pass(1)?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_after(35, Some(STANDBY))
 }
 
-fn a_target_starts_no_server_before_its_renewal(scene: &mut Scene) -> Checked {
-    scene.ask(ComputeCommand::add_schedule(users::schedule("far", Destination::Host(VAULT, 1))))?;
-    scene.settle(ComputeCommand::Run("far".to_owned()))?;
-    scene.take_over(STANDBY)?;
-    let pbx = scene.pbx;
-    scene.until(|plain| plain.state().vps(pbx).is_some_and(|vps| vps.place.host == STANDBY))?;
-    scene.inject(STANDBY, Disruption::CutOff, 60);
-    scene.take_over(VAULT)?;
-    scene.expect_after(25, Some(VAULT))
+fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checked {
+    fixture.ask(ComputeCommand::add_schedule(users::schedule("far", Destination::Host(VAULT, 1))))?;
+    fixture.settle(ComputeCommand::Run("far".to_owned()))?;
+    fixture.take_over(STANDBY)?;
+    let pbx = fixture.pbx;
+    fixture.until(|plain| plain.state().vps(pbx).is_some_and(|vps| vps.place.host == STANDBY))?;
+    fixture.inject(STANDBY, Disruption::CutOff, 60);
+    fixture.take_over(VAULT)?;
+    fixture.expect_after(25, Some(VAULT))
 }
 
-fn a_host_that_cannot_unplug_is_given_the_grace_period(scene: &mut Scene) -> Checked {
-    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
-    scene.inject(HOME, Disruption::PowerCut, 1);
+fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) -> Checked {
+    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
+    fixture.inject(HOME, Disruption::PowerCut, 1);
     let change = VpsChange { grace_seconds: Some(30), ..VpsChange::default() };
-    scene.settle(ComputeCommand::Change(scene.pbx, change, Vec::new()))?;
-    scene.pass(5)?;
-    scene.inject(HOME, Disruption::CutOff, 90);
-    scene.take_over(STANDBY)?;
-    scene.expect_after(60, Some(STANDBY))
+    fixture.settle(ComputeCommand::Change(fixture.pbx, change, Vec::new()))?;
+    fixture.pass(5)?;
+    fixture.inject(HOME, Disruption::CutOff, 90);
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(60, Some(STANDBY))
 }
 
-fn a_stop_in_order_keeps_servers_on_for_the_long_lease(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(HOME, Disruption::Stop, 90);
-    scene.expect_after(35, Some(HOME))?;
-    scene.expect_after(25, Some(STANDBY))
+fn a_stop_in_order_keeps_servers_on_for_the_long_lease(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(HOME, Disruption::Stop, 90);
+    fixture.expect_after(35, Some(HOME))?;
+    fixture.expect_after(25, Some(STANDBY))
 }
 
-fn a_stop_without_a_majority_gets_no_long_lease(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.inject(HOME, Disruption::Stop, 60);
-    scene.expect_after(30, Some(STANDBY))
+fn a_stop_without_a_majority_gets_no_long_lease(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.inject(HOME, Disruption::Stop, 60);
+    fixture.expect_after(30, Some(STANDBY))
 }
 
-fn a_long_lease_ends_when_its_host_is_back(scene: &mut Scene) -> Checked {
-    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = true);
-    scene.inject(HOME, Disruption::Stop, 6);
-    scene.pass(4)?;
-    scene.take_over(STANDBY)?;
-    scene.until(|plain| !plain.state().is_away(HOME))?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_after(18, Some(STANDBY))?;
-    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = false);
+fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
+    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = true);
+    fixture.inject(HOME, Disruption::Stop, 6);
+    fixture.pass(4)?;
+    fixture.take_over(STANDBY)?;
+    fixture.until(|plain| !plain.state().is_away(HOME))?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_after(18, Some(STANDBY))?;
+    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = false);
     Ok(())
 }
 
-fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(scene: &mut Scene) -> Checked {
-    let known = scene.plain.state().leases_of(HOME);
-    scene.inject(HOME, Disruption::ShutDown, 5);
-    scene.expect_after(30, Some(HOME))?;
-    scene.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
-    scene.pass(1)?;
-    scene.inject(HOME, Disruption::CutOff, 30);
+fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fixture) -> Checked {
+    let known = fixture.plain.state().leases_of(HOME);
+    fixture.inject(HOME, Disruption::ShutDown, 5);
+    fixture.expect_after(30, Some(HOME))?;
+    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.pass(1)?;
+    fixture.inject(HOME, Disruption::CutOff, 30);
     let late = Report::Terms(known.since, LeaseTerms { absence: Some(Absence::ShutDown), ..known.terms });
-    scene.ask(ComputeCommand::Report(late))?;
-    scene.take_over(STANDBY)?;
-    scene.plain.settle()?;
-    scene.settle(ComputeCommand::Move(scene.pbx, None))?;
-    scene.inject(HOME, Disruption::ShutDown, 60);
-    scene.pass(3)?;
-    scene.take_over(STANDBY)?;
-    scene.expect_after(7, Some(STANDBY))
+    fixture.ask(ComputeCommand::Report(late))?;
+    fixture.take_over(STANDBY)?;
+    fixture.plain.settle()?;
+    fixture.settle(ComputeCommand::Move(fixture.pbx, None))?;
+    fixture.inject(HOME, Disruption::ShutDown, 60);
+    fixture.pass(3)?;
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(7, Some(STANDBY))
 }
 
-fn a_server_whose_target_is_away_needs_no_lease(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(STANDBY, Disruption::Stop, 10);
-    scene.until(|plain| plain.state().is_away(STANDBY))?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_after(40, Some(HOME))?;
-    expect(!scene.take_over(STANDBY)?, "the takeover must be forced")?;
-    scene.pass(30)?;
-    expect(scene.vps()?.waived_at.is_none(), "the server has its lease again")
+fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(STANDBY, Disruption::Stop, 10);
+    fixture.until(|plain| plain.state().is_away(STANDBY))?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_after(40, Some(HOME))?;
+    expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")?;
+    fixture.pass(30)?;
+    expect(fixture.vps()?.waived_at.is_none(), "the server has its lease again")
 }
 
-fn a_lease_is_kept_until_the_log_waives_it(scene: &mut Scene) -> Checked {
-    let mut other = Scene { plain: scene.plain.clone(), pbx: scene.pbx };
+fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
+    let mut other = Fixture { plain: fixture.plain.clone(), pbx: fixture.pbx };
     other.choose(FailoverMode::Forced, None)?;
     other.pass(10)?;
     other.inject(HOME, Disruption::CutOff, 60);
     other.expect_after(30, Some(HOME))?;
 
-    scene.choose(FailoverMode::Forced, None)?;
-    scene.plain.step()?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.pass(10)?;
-    scene.take_over(STANDBY)?;
-    scene.expect_after(20, Some(STANDBY))
+    fixture.choose(FailoverMode::Forced, None)?;
+    fixture.plain.step()?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.pass(10)?;
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(20, Some(STANDBY))
 }
 
-fn a_server_that_does_not_fail_over_is_never_unplugged(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Manual, None)?;
-    scene.pass(10)?;
-    scene.inject(HOME, Disruption::CutOff, 60);
-    scene.expect_to_stay(40)?;
-    expect(!scene.take_over(STANDBY)?, "the takeover must be forced")
+fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Manual, None)?;
+    fixture.pass(10)?;
+    fixture.inject(HOME, Disruption::CutOff, 60);
+    fixture.expect_to_stay(40)?;
+    expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")
 }
 
 /// Each step checks that the server is on the network once at most.
-fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(scene: &mut Scene) -> Checked {
+fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture) -> Checked {
     let changes =
         [(FailoverMode::Automatic, FailoverMode::Manual), (FailoverMode::Manual, FailoverMode::Automatic)];
     for (before, after) in changes {
-        scene.choose(before, None)?;
-        scene.pass(10)?;
-        scene.choose(after, None)?;
+        fixture.choose(before, None)?;
+        fixture.pass(10)?;
+        fixture.choose(after, None)?;
         for _ in 0..12 {
-            let mut cut = Scene { plain: scene.plain.clone(), pbx: scene.pbx };
+            let mut cut = Fixture { plain: fixture.plain.clone(), pbx: fixture.pbx };
             cut.inject(HOME, Disruption::CutOff, 50);
             cut.pass(25)?;
             cut.take_over(STANDBY)?;
             cut.pass(15)?;
             cut.plain.settle()?;
-            scene.plain.step()?;
+            fixture.plain.step()?;
         }
     }
     Ok(())
 }
 
-fn a_server_does_not_fail_over_in_a_circle(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
+fn a_server_does_not_fail_over_in_a_circle(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
     for (dead, next) in [(HOME, Some(STANDBY)), (STANDBY, Some(HOME)), (HOME, None)] {
-        scene.inject(dead, Disruption::PowerCut, 40);
-        scene.expect_after(30, next)?;
-        scene.pass(60)?;
+        fixture.inject(dead, Disruption::PowerCut, 40);
+        fixture.expect_after(30, next)?;
+        fixture.pass(60)?;
     }
     Ok(())
 }
 
-fn many_silent_hosts_cause_no_failover(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.inject(HOME, Disruption::PowerCut, 60);
-    scene.inject(VAULT, Disruption::PowerCut, 60);
-    scene.expect_after(50, None)
+fn many_silent_hosts_cause_no_failover(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.inject(HOME, Disruption::PowerCut, 60);
+    fixture.inject(VAULT, Disruption::PowerCut, 60);
+    fixture.expect_after(50, None)
 }
 
-fn an_old_point_needs_a_person(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, Some(60))?;
-    scene.pass(61)?;
-    scene.inject(HOME, Disruption::PowerCut, 60);
-    scene.expect_after(40, None)?;
-    scene.take_over(STANDBY)?;
-    scene.expect_after(10, Some(STANDBY))
+fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, Some(60))?;
+    fixture.pass(61)?;
+    fixture.inject(HOME, Disruption::PowerCut, 60);
+    fixture.expect_after(40, None)?;
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(10, Some(STANDBY))
 }
 
-fn the_room_goes_to_the_highest_priority(scene: &mut Scene) -> Checked {
-    let other = scene.create("other", Some(HOME))?;
-    let (first, last) = (scene.pbx.max(other), scene.pbx.min(other));
-    scene.ask(ComputeCommand::Change(first, VpsChange::default(), vec![VpsOption::Priority(5)]))?;
-    scene.ask(ComputeCommand::SetOverbooking(100))?;
-    let memory_bytes = scene.vps()?.profile.memory_bytes;
+fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
+    let other = fixture.create("other", Some(HOME))?;
+    let (first, last) = (fixture.pbx.max(other), fixture.pbx.min(other));
+    fixture.ask(ComputeCommand::Change(first, VpsChange::default(), vec![VpsOption::Priority(5)]))?;
+    fixture.ask(ComputeCommand::SetOverbooking(100))?;
+    let memory_bytes = fixture.vps()?.profile.memory_bytes;
     let capacity = Capacity { memory_bytes, processors: 1, pools: Vec::new(), taken_macs: Vec::new() };
-    scene.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
-    scene.choose(FailoverMode::Automatic, None)?;
-    scene.settle(ComputeCommand::Run("geo".to_owned()))?;
-    scene.inject(HOME, Disruption::PowerCut, 60);
-    scene.pass(40)?;
-    let hosts = [first, last].map(|vps| serving_host(&scene.plain, vps));
+    fixture.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
+    fixture.choose(FailoverMode::Automatic, None)?;
+    fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
+    fixture.inject(HOME, Disruption::PowerCut, 60);
+    fixture.pass(40)?;
+    let hosts = [first, last].map(|vps| serving_host(&fixture.plain, vps));
     expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
 }
 
 /// The reconciler drops an outdated start that it has not sent yet. Only the epoch refuses one that
 /// is on its way, and the matrix has no request that is slow enough for that.
-fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(scene: &mut Scene) -> Checked {
-    let (pbx, start) = (scene.pbx, ActionKey::Power(scene.pbx));
-    scene.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
+    let (pbx, start) = (fixture.pbx, ActionKey::Power(fixture.pbx));
+    fixture.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
     // The server crashes during the first copy, so its host starts it again.
-    scene.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
-    scene.until(|plain| {
+    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
+    fixture.until(|plain| {
         plain.site.shells.get(&HOME).is_some_and(|shell| shell.moment(&start) == Some(Moment::Middle))
     })?;
-    scene.delay_start(Duration::MAX)?;
-    scene.until(|plain| plain.state().open_jobs().any(|job| job.result_of(Step::Stop).is_some()))?;
-    scene.delay_start(scene.plain.now)?;
-    scene.expect_after(1, None)?;
-    scene.expect_after(30, Some(VAULT))
+    fixture.delay_start(Duration::MAX)?;
+    fixture.until(|plain| plain.state().open_jobs().any(|job| job.result_of(Step::Stop).is_some()))?;
+    fixture.delay_start(fixture.plain.now)?;
+    fixture.expect_after(1, None)?;
+    fixture.expect_after(30, Some(VAULT))
 }
 
-fn a_move_that_turns_back_keeps_what_was_written_at_its_target(scene: &mut Scene) -> Checked {
-    let pbx = scene.pbx;
-    scene.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
-    scene.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
-    scene.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
+fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> Checked {
+    let pbx = fixture.pbx;
+    fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
+    fixture.ask(ComputeCommand::Move(pbx, Some(VAULT)))?;
+    fixture.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
     // The server writes and crashes. One that still ran would stay at the target.
-    scene.plain.step()?;
-    scene.plain.site.engines.entry(VAULT).and_modify(|engine| engine.guests.clear());
-    scene.until(|plain| serving_host(plain, pbx) == Some(HOME))?;
-    scene.plain.settle()?;
-    let is_kept = scene.plain.state().points_of(pbx).iter().any(|point| point.place.host == VAULT);
+    fixture.plain.step()?;
+    fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.guests.clear());
+    fixture.until(|plain| serving_host(plain, pbx) == Some(HOME))?;
+    fixture.plain.settle()?;
+    let is_kept = fixture.plain.state().points_of(pbx).iter().any(|point| point.place.host == VAULT);
     expect(is_kept, "the target keeps its volume as a snapshot")
 }
 
-fn a_move_waits_for_a_gap_or_its_deadline(scene: &mut Scene) -> Checked {
-    scene.plain.site.calls.insert(scene.pbx);
-    scene.ask(ComputeCommand::WhenIdle(scene.pbx, IdleWork::Move(Some(VAULT)), 600))?;
-    scene.expect_after(100, Some(HOME))?;
-    scene.plain.site.calls.clear();
-    scene.expect_after(30, Some(VAULT))?;
-    scene.plain.site.calls.insert(scene.pbx);
-    scene.ask(ComputeCommand::WhenIdle(scene.pbx, IdleWork::Stop(None), 60))?;
-    scene.expect_after(55, Some(VAULT))?;
-    scene.expect_after(15, None)?;
-    let output = scene.plain.state().jobs().next().and_then(|job| job.output_of(Step::AwaitIdle));
+fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
+    fixture.plain.site.calls.insert(fixture.pbx);
+    fixture.ask(ComputeCommand::WhenIdle(fixture.pbx, IdleWork::Move(Some(VAULT)), 600))?;
+    fixture.expect_after(100, Some(HOME))?;
+    fixture.plain.site.calls.clear();
+    fixture.expect_after(30, Some(VAULT))?;
+    fixture.plain.site.calls.insert(fixture.pbx);
+    fixture.ask(ComputeCommand::WhenIdle(fixture.pbx, IdleWork::Stop(None), 60))?;
+    fixture.expect_after(55, Some(VAULT))?;
+    fixture.expect_after(15, None)?;
+    let output = fixture.plain.state().jobs().next().and_then(|job| job.output_of(Step::AwaitIdle));
     expect(output == Some(&Output::Overdue), "the task says that its deadline came")
 }
 
-fn a_drain_empties_a_host_and_keeps_new_servers_off(scene: &mut Scene) -> Checked {
-    scene.ask(ComputeCommand::Drain(HOME, 600))?;
-    scene.expect_after(60, Some(STANDBY))?;
-    let new = scene.create("new", None)?;
-    expect(serving_host(&scene.plain, new) == Some(VAULT), "a new server avoids the drained host")?;
-    scene.ask(ComputeCommand::Undrain(HOME, 600))?;
-    scene.expect_after(60, Some(HOME))
+fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> Checked {
+    fixture.ask(ComputeCommand::Drain(HOME, 600))?;
+    fixture.expect_after(60, Some(STANDBY))?;
+    let new = fixture.create("new", None)?;
+    expect(serving_host(&fixture.plain, new) == Some(VAULT), "a new server avoids the drained host")?;
+    fixture.ask(ComputeCommand::Undrain(HOME, 600))?;
+    fixture.expect_after(60, Some(HOME))
 }
 
-fn copies_run_side_by_side_within_their_bound(scene: &mut Scene) -> Checked {
-    (0..7).try_for_each(|number| scene.create(&format!("pbx{number}"), Some(HOME)).map(drop))?;
-    scene.ask(ComputeCommand::Run("geo".to_owned()))?;
+fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked {
+    (0..7).try_for_each(|number| fixture.create(&format!("pbx{number}"), Some(HOME)).map(drop))?;
+    fixture.ask(ComputeCommand::Run("geo".to_owned()))?;
     let mut most = 0;
     for _ in 0..60 {
-        scene.plain.step()?;
-        most = most.max(scene.plain.state().open_jobs().count());
+        fixture.plain.step()?;
+        most = most.max(fixture.plain.state().open_jobs().count());
     }
     expect(most == 3, &format!("two full copies run beside the one of changes, not {most} in all"))
 }
 
-impl Scene {
+impl Fixture {
     /// Lets the gateway fence the server, whose failover is automatic.
     fn arm(&mut self) -> Checked {
         self.choose(FailoverMode::Automatic, None)?;
@@ -450,57 +450,57 @@ impl Scene {
     }
 }
 
-fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(scene: &mut Scene) -> Checked {
-    scene.arm()?;
+fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut Fixture) -> Checked {
+    fixture.arm()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
         for disruption in [Disruption::CutOff, Disruption::Process, Disruption::Service, Disruption::Pause, Disruption::Stop] {
-            hosts.iter().for_each(|host| scene.inject(*host, disruption, 60));
-            scene.expect_to_stay(80)?;
+            hosts.iter().for_each(|host| fixture.inject(*host, disruption, 60));
+            fixture.expect_to_stay(80)?;
         }
     }
-    expect(scene.plain.state().jobs().all(|job| !job.is_failover()), "no failover has begun")
+    expect(fixture.plain.state().jobs().all(|job| !job.is_failover()), "no failover has begun")
 }
 
-fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(scene: &mut Scene) -> Checked {
-    scene.arm()?;
-    let before = scene.vps()?.condition.clone();
+fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut Fixture) -> Checked {
+    fixture.arm()?;
+    let before = fixture.vps()?.condition.clone();
     for seconds in 1..=10 {
-        scene.inject(HOME, Disruption::Unplugged, seconds);
-        scene.expect_after(seconds + 4, Some(HOME))?;
-        scene.expect_to_stay(10)?;
+        fixture.inject(HOME, Disruption::Unplugged, seconds);
+        fixture.expect_after(seconds + 4, Some(HOME))?;
+        fixture.expect_to_stay(10)?;
     }
-    expect(scene.vps()?.condition == before, "the server has run all the time")?;
-    scene.inject(HOME, Disruption::Unplugged, 30);
-    scene.expect_after(18, Some(STANDBY))
+    expect(fixture.vps()?.condition == before, "the server has run all the time")?;
+    fixture.inject(HOME, Disruption::Unplugged, 30);
+    fixture.expect_after(18, Some(STANDBY))
 }
 
-fn a_server_is_back_after_its_router_without_a_majority(scene: &mut Scene) -> Checked {
-    scene.arm()?;
-    [HOME, STANDBY, VAULT].into_iter().for_each(|host| scene.inject(host, Disruption::CutOff, 60));
-    scene.plain.site.phones.router_back_at = scene.plain.now + Duration::from_secs(20);
-    scene.expect_after(19, None)?;
-    scene.expect_after(5, Some(HOME))
+fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -> Checked {
+    fixture.arm()?;
+    [HOME, STANDBY, VAULT].into_iter().for_each(|host| fixture.inject(host, Disruption::CutOff, 60));
+    fixture.plain.site.phones.router_back_at = fixture.plain.now + Duration::from_secs(20);
+    fixture.expect_after(19, None)?;
+    fixture.expect_after(5, Some(HOME))
 }
 
-fn a_source_that_is_back_keeps_its_server(scene: &mut Scene) -> Checked {
-    scene.choose(FailoverMode::Automatic, None)?;
-    let (pbx, before) = (scene.pbx, scene.vps()?.condition.clone());
+fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
+    fixture.choose(FailoverMode::Automatic, None)?;
+    let (pbx, before) = (fixture.pbx, fixture.vps()?.condition.clone());
     let has_begun =
-        |plain: &Plain| plain.state().open_jobs().any(|job| job.vps() == Some(pbx) && job.is_failover());
+        |plain: &PlainCluster| plain.state().open_jobs().any(|job| job.vps() == Some(pbx) && job.is_failover());
     for _ in 0..30 {
-        if !has_begun(&scene.plain) {
-            scene.inject(HOME, Disruption::Service, 2);
-            scene.pass(1)?;
+        if !has_begun(&fixture.plain) {
+            fixture.inject(HOME, Disruption::Service, 2);
+            fixture.pass(1)?;
         }
     }
-    expect(has_begun(&scene.plain), "a failover begins")?;
-    scene.expect_after(20, Some(HOME))?;
-    expect(scene.vps()?.condition == before, "the server has run all the time")
+    expect(has_begun(&fixture.plain), "a failover begins")?;
+    fixture.expect_after(20, Some(HOME))?;
+    expect(fixture.vps()?.condition == before, "the server has run all the time")
 }
 
-fn a_standby_renews_a_lease_and_keeps_its_promise(scene: &mut Scene) -> Checked {
-    scene.inject(HOME, Disruption::CutFromLog, 90);
-    scene.expect_to_stay(40)?;
-    scene.take_over(STANDBY)?;
-    scene.expect_after(20, Some(STANDBY))
+fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> Checked {
+    fixture.inject(HOME, Disruption::CutFromLog, 90);
+    fixture.expect_to_stay(40)?;
+    fixture.take_over(STANDBY)?;
+    fixture.expect_after(20, Some(STANDBY))
 }

@@ -15,8 +15,8 @@ use projections::plan::servers::ActionKey;
 use projections::plan::watch::Watch;
 
 use super::engine::problem;
-use super::flight::{Flight, Flown};
-use super::{Around, LEASE_SECONDS, Request, Site};
+use super::flight::{Flight, FlightStatus};
+use super::{StepContext, LEASE_SECONDS, Request, Site};
 
 /// After so long, a request for a majority has failed.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(4);
@@ -38,7 +38,7 @@ pub(super) struct Shell {
     reconciler: Option<Reconciler>,
     flights: BTreeMap<ActionKey, Flight>,
     /// The actions that have landed, until the log knows that.
-    landed: BTreeSet<ActionKey>,
+    finished: BTreeSet<ActionKey>,
     /// When the reconciler asked for a majority that has not answered yet.
     confirming: Option<Duration>,
     /// A grant on its way to the engine service, with its time of arrival.
@@ -80,7 +80,7 @@ impl Shell {
         match self.flights.get(name) {
             Some(flight) if flight.has_begun => Some(Moment::Middle),
             Some(_) => Some(Moment::Before),
-            None if self.landed.contains(name) => Some(Moment::After),
+            None if self.finished.contains(name) => Some(Moment::After),
             None => self.reconciler.as_ref()?.is_waiting(name).then_some(Moment::Before),
         }
     }
@@ -135,22 +135,22 @@ impl Site {
     }
 
     /// One step of a running process.
-    pub(super) fn serve(&mut self, host: HostId, compute: &Compute, around: &Around<'_>) {
-        let (now, Some(mut shell)) = (around.now, self.shells.remove(&host)) else { return };
+    pub(super) fn serve(&mut self, host: HostId, compute: &Compute, context: &StepContext<'_>) {
+        let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else { return };
         let lease_seconds = self.lease_seconds.get(&host).copied().unwrap_or(LEASE_SECONDS);
         let reconciler = shell.reconciler.take().unwrap_or_else(|| Reconciler::new(host, now));
         let at = Situation { compute, lease_seconds, now };
         let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
-        self.take_answers(&mut process, around);
+        self.take_answers(&mut process, context);
         self.report_survey(&mut process);
-        self.watch_and_prepare(&mut process, around);
+        self.watch_and_prepare(&mut process, context);
         for _ in 0..MAX_ROUNDS {
             process.reconciler.advance(at, &mut process.effects);
             if process.effects.is_empty() {
                 break;
             }
             for effect in std::mem::take(&mut process.effects) {
-                self.carry_out(&mut process, effect, around);
+                self.carry_out(&mut process, effect, context);
             }
         }
         let Process { mut shell, reconciler, .. } = process;
@@ -166,7 +166,7 @@ impl Site {
         self.shells.insert(host, Shell { reconciler: Some(reconciler), ..shell });
     }
 
-    fn take_answers(&mut self, process: &mut Process<'_>, around: &Around<'_>) {
+    fn take_answers(&mut self, process: &mut Process<'_>, context: &StepContext<'_>) {
         let Process { host, shell, reconciler, at, effects } = process;
         let is_answered =
             |(asker, _): &(HostId, String), answer: &mut Option<_>| asker == host && answer.is_some();
@@ -189,13 +189,13 @@ impl Site {
                 effects,
             );
         }
-        shell.landed.retain(|name| {
+        shell.finished.retain(|name| {
             matches!(name, ActionKey::Step(job, step, _) if at.compute.job(*job).is_some_and(|job| job.step() == Some(*step)))
         });
         shell.flights.retain(|name, flight| {
-            let Flown::Landed(report) = self.fly(*host, flight, around) else { return true };
+            let FlightStatus::Finished(report) = self.advance(*host, flight, context) else { return true };
             reconciler.ended(name, report.as_ref());
-            shell.landed.insert(name.clone());
+            shell.finished.insert(name.clone());
             if let Some(call) =
                 report.as_ref().and_then(|ended| super::test_calls::before_step(at.compute, ended))
             {
@@ -230,9 +230,9 @@ impl Site {
     }
 
     /// What the product's tasks for the fence agent and for starts without the cluster do.
-    fn watch_and_prepare(&mut self, Process { host, shell, at, .. }: &mut Process<'_>, around: &Around<'_>) {
+    fn watch_and_prepare(&mut self, Process { host, shell, at, .. }: &mut Process<'_>, context: &StepContext<'_>) {
         let is_unheard =
-            |other: &&HostId| !around.states.contains_key(other) || around.cut.contains(&(**other, *host));
+            |other: &&HostId| !context.states.contains_key(other) || context.cut.contains(&(**other, *host));
         let unheard = Vec::from_iter(self.engines.keys().filter(is_unheard).copied());
         let Some(engine) = self.engines.get_mut(host) else { return };
         engine.awaits_host = None;
@@ -262,17 +262,17 @@ impl Site {
     }
 
     /// The promises of the standbys that a host reaches.
-    fn promises(&mut self, host: HostId, (seconds, asked): (u32, Promised), around: &Around<'_>) -> Promised {
+    fn promises(&mut self, host: HostId, (seconds, asked): (u32, Promised), context: &StepContext<'_>) -> Promised {
         let promise = |(standby, servers)| {
-            let compute = around.states.get(&standby).filter(|_| !around.cut.contains(&(host, standby)))?;
-            let at = Situation { compute, lease_seconds: 0, now: around.now };
+            let compute = context.states.get(&standby).filter(|_| !context.cut.contains(&(host, standby)))?;
+            let at = Situation { compute, lease_seconds: 0, now: context.now };
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
             Some((standby, reconciler.promise(at, (host, seconds), servers)))
         };
         asked.into_iter().filter_map(promise).collect()
     }
 
-    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, around: &Around<'_>) {
+    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {
         let Process { host, shell, reconciler, at, effects } = process;
         let Some(engine) = self.engines.get_mut(host) else { return };
         match effect {
@@ -289,7 +289,7 @@ impl Site {
             }
             Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
             Effect::AskStandbys(seconds, asked) => {
-                reconciler.leases.promised(*at, &self.promises(*host, (seconds, asked), around), effects);
+                reconciler.leases.promised(*at, &self.promises(*host, (seconds, asked), context), effects);
             }
             Effect::Confirm => {
                 shell.confirming = Some(at.now);

@@ -10,7 +10,7 @@ use super::{Event, World};
 use crate::check::Violation;
 use crate::donors::Others;
 use crate::host::Host;
-use crate::workshop::{ChapterOrder, Other, Progress};
+use crate::chapter_worker::{ChapterOrder, Other, Progress};
 
 /// Maximum time for sealing or erasing a chapter.
 const WORK_WITHIN: Duration = Duration::from_millis(400);
@@ -25,9 +25,9 @@ impl World {
     pub(super) fn order_chapters(&mut self, id: HostId, order: ChapterOrder) {
         self.trace.line(self.now, format_args!("host {id}: {order:?}"));
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.workshop.order(order);
+            host.chapter_worker.order(order);
         }
-        self.wake_workshop(id);
+        self.wake_chapter_worker(id);
     }
 
     /// Erases old attacks, including those that are complete in the spool.
@@ -47,9 +47,9 @@ impl World {
         }
     }
 
-    fn wake_workshop(&mut self, id: HostId) {
+    fn wake_chapter_worker(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
-        if host.workshop.take() {
+        if host.chapter_worker.take() {
             self.work_on(id);
         }
     }
@@ -58,20 +58,20 @@ impl World {
     fn work_on(&mut self, id: HostId) {
         self.meet(id);
         let Some(host) = self.hosts.get(&id) else { return };
-        let (life, fetches) = (host.life(), host.workshop.fetches_from().is_some());
+        let (process_id, fetches) = (host.process_id(), host.chapter_worker.fetches_from().is_some());
         let after = self.prng.up_to(if fetches { FETCH_WITHIN } else { WORK_WITHIN });
-        self.schedule(after, Event::WorkshopFinishes(id, life));
+        self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
 
     /// Checks whether the host that provides chapters can be reached, if there is one.
     fn meet(&mut self, id: HostId) {
-        let from = self.hosts.get(&id).and_then(|host| host.workshop.fetches_from());
+        let from = self.hosts.get(&id).and_then(|host| host.chapter_worker.fetches_from());
         let other = from.and_then(|from| self.donor(id, from)).and_then(|from| {
             let (disk, data) = self.hosts.get(&from)?.drive.place();
             Some(Other { host: from, disk: disk.clone(), data: data.to_owned() })
         });
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.workshop.meet(other);
+            host.chapter_worker.meet(other);
         }
     }
 
@@ -80,7 +80,7 @@ impl World {
     fn donor(&mut self, id: HostId, from: HostId) -> Option<HostId> {
         let host = self.hosts.get(&id)?;
         let known: Vec<HostId> =
-            host.peers().filter(|peer| *peer != id && !host.workshop.was_refused_by(*peer)).collect();
+            host.peers().filter(|peer| *peer != id && !host.chapter_worker.was_refused_by(*peer)).collect();
         let first = known.iter().copied().filter(|peer| *peer == from);
         let others = known.iter().copied().filter(|peer| *peer != from);
         first.chain(others).find(|peer| self.is_connected(id, *peer))
@@ -94,20 +94,20 @@ impl World {
         speaks(one, other) && speaks(other, one) && self.network.connects(now, one, other)
     }
 
-    pub(super) fn workshop_finishes(&mut self, id: HostId) -> Result<(), Violation> {
+    pub(super) fn chapter_worker_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         self.meet(id);
-        let has_chore = self.hosts.get(&id).is_some_and(|host| host.workshop.has_chore());
+        let has_chore = self.hosts.get(&id).is_some_and(|host| host.chapter_worker.has_chore());
         let mut others = if has_chore { self.others(id) } else { Others::default() };
         others.0.retain(|other| self.is_connected(id, other.host));
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (life, fetches, checks_all) =
-            (host.life(), host.workshop.fetches_from(), host.workshop.checks_all());
-        let finished = host.workshop.finish(&mut others);
+        let (process_id, fetches, checks_all) =
+            (host.process_id(), host.chapter_worker.fetches_from(), host.chapter_worker.checks_all());
+        let finished = host.chapter_worker.finish(&mut others);
         if let Ok(Progress::Done(Some(Input::Mended(mended)))) = &finished {
             host.note_mended(mended, checks_all)?;
         }
         if let Ok(Progress::Working | Progress::Done(Some(Input::Fetched { .. }))) = finished {
-            self.figures.fetched += u64::from(fetches.is_some());
+            self.counters.fetched += u64::from(fetches.is_some());
         }
         match finished {
             Ok(Progress::Working) => self.work_on(id),
@@ -117,11 +117,11 @@ impl World {
                     format_args!("host {id}: work on chapters done: {}", shown(input.as_ref())),
                 );
                 input.into_iter().for_each(|input| self.offer(id, input));
-                self.wake_workshop(id);
+                self.wake_chapter_worker(id);
             }
             Err(error) => {
                 self.trace.line(self.now, format_args!("host {id}: work on chapters failed: {error}"));
-                self.schedule(TRY_AGAIN, Event::WorkshopFinishes(id, life));
+                self.schedule(TRY_AGAIN, Event::ChapterWorkerFinishes(id, process_id));
             }
         }
         Ok(())
@@ -132,7 +132,7 @@ impl World {
         self.members
             .iter()
             .filter_map(|id| self.hosts.get(id))
-            .all(|host: &Host| host.node().is_none_or(|node| host.workshop.is_idle() && node.has_whole_log()))
+            .all(|host: &Host| host.node().is_none_or(|node| host.chapter_worker.is_idle() && node.has_whole_log()))
     }
 }
 

@@ -16,7 +16,7 @@ use log_format::state::{Name, Reader};
 use node::seal::repair::Mended;
 use node::{HaltReason, Node};
 
-use super::phases::said;
+use super::phases::panic_message;
 use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::{End, Rot};
@@ -48,7 +48,7 @@ pub(super) fn iterate_on_damaged_disk(host: &mut Host, at: Duration) -> Result<I
     PANIC_IS_CAUGHT.set(true);
     let result = catch_unwind(AssertUnwindSafe(|| host.iteration(at)));
     PANIC_IS_CAUGHT.set(false);
-    result.map_err(|panic| said(&*panic))
+    result.map_err(|panic| panic_message(&*panic))
 }
 
 impl World {
@@ -85,7 +85,7 @@ impl World {
         if !spoil.inject(disk, data) {
             return;
         }
-        self.figures.spoiled += 1;
+        self.counters.spoiled += 1;
         host.is_spoiled = true;
         host.is_spool_spoiled |= spoil.folder == Folder::Spool;
         if spoil.needs_others() {
@@ -117,7 +117,7 @@ impl World {
             // again.
             BootError::Repair(why) if host.is_spoiled && has_ended && why.starts_with(LOST_SEAL) => {
                 host.health = Health::Lost;
-                self.figures.refused_starts += 1;
+                self.counters.refused_starts += 1;
                 return Ok(());
             }
             BootError::Log(RecoverError::Corrupt(_) | RecoverError::Suspect(_))
@@ -138,7 +138,7 @@ impl World {
                 return Err(Violation::new(checker_of(error), format!("host {id}: {error:?}")));
             }
         }
-        self.figures.refused_starts += 1;
+        self.counters.refused_starts += 1;
         self.trace.line(self.now, format_args!("host {id}: does not start: {error}"));
         self.schedule(STARTED_AGAIN, Event::Restart(id));
         Ok(())
@@ -149,7 +149,7 @@ impl World {
         if !what.contains(UNREADABLE) {
             return Err(Violation::new(Checker::Running, format!("panic: {what}")));
         }
-        self.figures.halts += 1;
+        self.counters.halts += 1;
         self.trace.line(self.now, format_args!("host {id}: aborts: {what}"));
         self.crash(id, End::Killed, STARTED_AGAIN);
         Ok(())
@@ -172,7 +172,7 @@ impl World {
         if !is_spoiled || !matches!(reason, HaltReason::Unreadable { .. }) {
             return Err(Violation::new(Checker::Running, format!("host {id} halts: {reason:?}")));
         }
-        self.figures.halts += 1;
+        self.counters.halts += 1;
         self.trace.line(self.now, format_args!("host {id}: halts: {reason:?}"));
         self.crash(id, End::Killed, STARTED_AGAIN);
         Ok(())
@@ -195,7 +195,7 @@ impl World {
     /// A host has refused to start, as it must. Entries of other hosts may repair its log.
     /// Otherwise it stays down.
     fn repair(&mut self, id: HostId) -> Result<(), Violation> {
-        self.figures.refused_starts += 1;
+        self.counters.refused_starts += 1;
         let others: Vec<&Host> =
             self.hosts.iter().filter(|(other, _)| **other != id).map(|(_, host)| host).collect();
         let fetch = |first: LogIndex, last: LogIndex| {
@@ -207,7 +207,7 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
         if is_repaired {
             host.health = Health::Sound;
-            self.figures.repairs += 1;
+            self.counters.repairs += 1;
             return self.restart(id);
         }
         host.health = Health::Lost;

@@ -8,11 +8,11 @@ use node::spool_worker::SpoolOrder;
 use node::{Outcome, Output, PeerMessage};
 
 use super::{Event, IDLE_STEP, WRITER_IDLE, WRITER_WITHIN, World, damage};
-use crate::check::{Checker, Violation, ensure, picture};
+use crate::check::{Checker, Violation, ensure, status_line};
 use crate::disk::{WriteFault, End, Released};
 use crate::host::Host;
 use crate::network::SendOutcome;
-use crate::workshop::ChapterOrder;
+use crate::chapter_worker::ChapterOrder;
 
 impl World {
     pub(super) fn iteration(&mut self, id: HostId) -> Result<(), Violation> {
@@ -34,10 +34,10 @@ impl World {
     }
 
     pub(super) fn carry_out_all(&mut self, id: HostId, outputs: Vec<Output>) -> Result<(), Violation> {
-        let Some(life) = self.hosts.get(&id).map(Host::life) else { return Ok(()) };
+        let Some(process_id) = self.hosts.get(&id).map(Host::process_id) else { return Ok(()) };
         for output in outputs {
             // An output may have ended the process.
-            if self.hosts.get(&id).is_some_and(|host| host.is_life(life)) {
+            if self.hosts.get(&id).is_some_and(|host| host.has_process_id(process_id)) {
                 self.carry_out(id, output)?;
             }
         }
@@ -51,11 +51,11 @@ impl World {
         let before = self.checks.entries();
         self.checks.after_iteration(id, host)?;
         if let Some(node) = host.node().filter(|_| before < self.checks.entries()) {
-            let picture = picture(&node.consensus(), node.applied());
-            self.trace.line(self.now, format_args!("host {id}: {picture}"));
+            let status_line = status_line(&node.consensus(), node.applied());
+            self.trace.line(self.now, format_args!("host {id}: {status_line}"));
             self.note_members();
         }
-        self.look_at_votes()
+        self.check_votes()
     }
 
     fn carry_out(&mut self, id: HostId, output: Output) -> Result<(), Violation> {
@@ -84,8 +84,8 @@ impl World {
                     self.checks.answered(&submission, &outcome, self.now);
                     self.go_on_administering(id, &submission, &outcome)?;
                     match outcome {
-                        Outcome::Committed { .. } => self.figures.committed += 1,
-                        Outcome::Rejected(_) => self.figures.rejected += 1,
+                        Outcome::Committed { .. } => self.counters.committed += 1,
+                        Outcome::Rejected(_) => self.counters.rejected += 1,
                         Outcome::Unknown | Outcome::Busy => self.ask_again(submission),
                     }
                 }
@@ -112,7 +112,7 @@ impl World {
                     ensure(index <= applied, Checker::Linear, || {
                         format!("host {id} answers a read before it has applied it: {index} of {applied}")
                     })?;
-                    self.figures.reads += 1;
+                    self.counters.reads += 1;
                     self.checks.read(called, self.now, version);
                 }
             }
@@ -131,7 +131,7 @@ impl World {
 
     fn send(&mut self, from: HostId, to: HostId, message: PeerMessage) -> Result<(), Violation> {
         if let (PeerMessage::Raft(raft), Some(host)) = (&message, self.hosts.get(&from)) {
-            self.checks.said(from, Promise::of(raft), host.drive.held())?;
+            self.checks.check_message(from, Promise::of(raft), host.drive.held())?;
             let indexes: Vec<u64> = raft.entries.iter().map(|entry| entry.index).collect();
             let is_run = (raft.index + 1..).zip(&indexes).all(|(expected, index)| expected == *index);
             // New proposals have no index yet.
@@ -160,25 +160,25 @@ impl World {
 
     fn wake_writer(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.drive.wants_to_write()) else { return };
-        let life = host.life();
+        let process_id = host.process_id();
         let after = self.prng.up_to(WRITER_WITHIN);
-        self.schedule(after, Event::WriterTakes(id, life));
+        self.schedule(after, Event::WriterTakes(id, process_id));
     }
 
     pub(super) fn writer_takes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.drive.wants_to_write()) else {
             return Ok(());
         };
-        let (released, life) = (host.drive.take(), host.life());
+        let (released, process_id) = (host.drive.take(), host.process_id());
         let stalled = host.stalls_until.saturating_sub(self.now);
         let after = self.faults.sync_time().max(stalled);
-        self.schedule(after, Event::WriterFinishes(id, life));
+        self.schedule(after, Event::WriterFinishes(id, process_id));
         self.release(id, released)
     }
 
     pub(super) fn writer_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
-        let (life, down) = (host.life(), host.down_after_write);
+        let (process_id, down) = (host.process_id(), host.down_after_write);
         let doomed = host.drive.active_write_fault();
         let released = match (host.drive.finish(), doomed) {
             // The product ends the process after any write error, and an interrupted write got no
@@ -201,7 +201,7 @@ impl World {
         self.trace.line(self.now, format_args!("host {id}: wrote"));
         self.release(id, released)?;
         self.wake_writer(id);
-        self.schedule(WRITER_IDLE, Event::WriterIdles(id, life));
+        self.schedule(WRITER_IDLE, Event::WriterIdles(id, process_id));
         Ok(())
     }
 
@@ -212,9 +212,9 @@ impl World {
                 // Without a spare file, the log continues until it needs one.
                 let is_more = matches!(host.drive.prepare_spares(), Ok(SpareProgress::Working));
                 host.spool.prepare_spare();
-                let life = host.life();
+                let process_id = host.process_id();
                 if is_more {
-                    self.schedule(IDLE_STEP, Event::WriterIdles(id, life));
+                    self.schedule(IDLE_STEP, Event::WriterIdles(id, process_id));
                 }
                 let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
                 match (host.drive.idle(), doomed) {

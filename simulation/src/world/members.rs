@@ -31,7 +31,7 @@ const MOST_MACHINES: u8 = 8;
 /// Minimum number of remaining hosts.
 const LEAST_HOSTS: usize = 2;
 /// Maximum time between two checks by the administrator.
-const LOOK_AROUND: Duration = Duration::from_secs(3);
+const LOST_HOST_CHECK: Duration = Duration::from_secs(3);
 /// Maximum time between the admission and the start of a machine.
 const STARTS_WITHIN: Duration = Duration::from_secs(8);
 /// Maximum time before the first machines want to join.
@@ -41,11 +41,11 @@ const PORT: u16 = 7_400;
 
 /// A task of the administrator.
 #[derive(Debug)]
-pub(super) enum Errand {
+pub(super) enum AdminAction {
     /// Another machine is to join.
     Join,
     /// The administrator searches for lost hosts.
-    LookAround,
+    ReplaceLostHosts,
     /// A host informs another one that it was removed.
     Farewell { by: HostId, to: HostId },
 }
@@ -71,18 +71,18 @@ impl World {
     pub(super) fn begin_to_administer(&mut self) {
         for _ in 0..self.faults.joiners() {
             let after = self.prng.between(Duration::ZERO, JOIN_WITHIN);
-            self.schedule(after, Event::Errand(Errand::Join));
+            self.schedule(after, Event::AdminAction(AdminAction::Join));
         }
         if self.faults.has_administrator() {
-            self.schedule(LOOK_AROUND, Event::Errand(Errand::LookAround));
+            self.schedule(LOST_HOST_CHECK, Event::AdminAction(AdminAction::ReplaceLostHosts));
         }
     }
 
-    pub(super) fn run(&mut self, errand: Errand) {
-        match errand {
-            Errand::Join => self.let_join(),
-            Errand::LookAround => self.look_around(),
-            Errand::Farewell { by, to } => self.offer(to, Input::Removed { by }),
+    pub(super) fn run(&mut self, admin_action: AdminAction) {
+        match admin_action {
+            AdminAction::Join => self.let_join(),
+            AdminAction::ReplaceLostHosts => self.replace_lost_hosts(),
+            AdminAction::Farewell { by, to } => self.offer(to, Input::Removed { by }),
         }
     }
 
@@ -116,9 +116,9 @@ impl World {
     }
 
     /// Replaces hosts that do not return.
-    fn look_around(&mut self) {
-        let after = self.prng.between(Duration::from_millis(200), LOOK_AROUND);
-        self.schedule(after, Event::Errand(Errand::LookAround));
+    fn replace_lost_hosts(&mut self) {
+        let after = self.prng.between(Duration::from_millis(200), LOST_HOST_CHECK);
+        self.schedule(after, Event::AdminAction(AdminAction::ReplaceLostHosts));
         let is_lost = |id: &HostId| self.hosts.get(id).is_some_and(|host| host.health == Health::Lost);
         let is_new = |id: &HostId| !self.administrator.leaving.contains(id);
         let lost: Vec<HostId> =
@@ -127,13 +127,13 @@ impl World {
             self.dismiss(host);
             self.let_join();
         }
-        for host in self.ghosts() {
+        for host in self.hosts_without_machine() {
             self.dismiss(host);
         }
     }
 
     /// Hosts without a machine, now and later.
-    fn ghosts(&self) -> Vec<HostId> {
+    fn hosts_without_machine(&self) -> Vec<HostId> {
         if self.administrator.given_up.is_empty() {
             return Vec::new();
         }
@@ -141,16 +141,16 @@ impl World {
             let was_refused = row.token.is_some_and(|token| self.administrator.given_up.contains(&token));
             was_refused && row.state != HostState::Removed && !self.hosts.contains_key(&row.host)
         };
-        let ghosts_of = |node: &Node| -> Vec<HostId> {
+        let hosts_without_machine_of = |node: &Node| -> Vec<HostId> {
             let views = node.views();
             let views = views.read().unwrap_or_else(PoisonError::into_inner);
             views.hosts.rows().filter(is_ghost).map(|row| row.host).collect()
         };
         let leads = |node: &&Node| node.consensus().role == Role::Leader;
-        let mut ghosts =
-            self.hosts.values().filter_map(Host::node).find(leads).map(ghosts_of).unwrap_or_default();
-        ghosts.retain(|host| !self.administrator.leaving.contains(host));
-        ghosts
+        let mut hosts_without_machine =
+            self.hosts.values().filter_map(Host::node).find(leads).map(hosts_without_machine_of).unwrap_or_default();
+        hosts_without_machine.retain(|host| !self.administrator.leaving.contains(host));
+        hosts_without_machine
     }
 
     /// Number of hosts that can be removed at once.
@@ -168,7 +168,7 @@ impl World {
         self.crash(id, End::PowerCut, Duration::ZERO);
         if let Some(host) = self.hosts.get_mut(&id) {
             host.wipe();
-            self.figures.wiped += 1;
+            self.counters.wiped += 1;
         }
     }
 
@@ -199,7 +199,7 @@ impl World {
     /// changes members only at a host that may do so.
     pub(super) fn host_for(&mut self, submission: &Submission) -> Option<HostId> {
         if let CommandBody::JoinHost { token, .. } = submission.body {
-            return self.desk(token);
+            return self.join_leader(token);
         }
         let host = self.workload.choose_host()?;
         let changes_members =
@@ -209,11 +209,11 @@ impl World {
     }
 
     /// The leader, if it knows the token.
-    fn desk(&self, token: JoinTokenId) -> Option<HostId> {
-        let is_desk =
+    fn join_leader(&self, token: JoinTokenId) -> Option<HostId> {
+        let is_join_leader =
             |node: &Node| node.consensus().role == Role::Leader && node.model().join_token(token).is_some();
-        let desk = self.hosts.iter().find(|(_, host)| host.node().is_some_and(is_desk));
-        desk.map(|(id, _)| *id)
+        let join_leader = self.hosts.iter().find(|(_, host)| host.node().is_some_and(is_join_leader));
+        join_leader.map(|(id, _)| *id)
     }
 
     /// The next step of the administrator or a machine after an answer of a host.
@@ -272,7 +272,7 @@ impl World {
         }
         self.trace.line(self.now, format_args!("host {id}: joins, {:?}", host.health));
         self.hosts.insert(id, host);
-        self.figures.joined += 1;
+        self.counters.joined += 1;
         let after = self.prng.up_to(STARTS_WITHIN);
         self.schedule(after, Event::Restart(id));
         self.schedule(after, Event::Sense(id));
@@ -285,14 +285,14 @@ impl World {
         let belong: Vec<HostId> =
             self.hosts.keys().copied().filter(|host| !self.checks.is_removed(*host)).collect();
         if belong != self.members {
-            self.figures.removed += self.members.iter().filter(|host| !belong.contains(host)).count() as u64;
+            self.counters.removed += self.members.iter().filter(|host| !belong.contains(host)).count() as u64;
             self.workload.turn_to(&belong);
             self.members = belong;
         }
     }
 
     /// A new voter must have entries of the log.
-    pub(super) fn look_at_votes(&mut self) -> Result<(), Violation> {
+    pub(super) fn check_votes(&mut self) -> Result<(), Violation> {
         let voters = &self.checks.consensus_members().voters;
         if *voters == self.administrator.voters {
             return Ok(());
@@ -349,7 +349,7 @@ impl World {
     fn say_farewell(&mut self, by: HostId, to: HostId) {
         if let SendOutcome::Arrives(after) = self.network.send(self.now, by, to) {
             for after in after {
-                self.schedule(after, Event::Errand(Errand::Farewell { by, to }));
+                self.schedule(after, Event::AdminAction(AdminAction::Farewell { by, to }));
             }
         }
     }

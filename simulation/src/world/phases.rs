@@ -9,7 +9,7 @@ use consensus::core::Role;
 use log_format::ids::HostId;
 use node::Node;
 
-use super::{Event, Failure, Figures, Load, Options, RETENTION, Report, World, servers};
+use super::{Event, Failure, Counters, Load, Options, RETENTION, Report, World, servers};
 use crate::check::{Checker, Quorum, Violation, ensure};
 use crate::clock::Skew;
 use crate::disk::End;
@@ -49,8 +49,8 @@ pub fn run(seed: u64, planted: Planted, echo: Option<Echo>) -> Result<Report, Bo
 /// Runs only the part of a seed that has virtual servers. [`run`] does so for a share of the seeds.
 pub fn run_with_servers(seed: u64, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
     let options = Options { seed, planted: Planted::Nothing, without: BTreeSet::new() };
-    let (figures, trace) = run_one(&options, Load::Servers, Trace::new(echo))?;
-    Ok(Report { seed, trace_hash: trace.hash(), figures })
+    let (counters, trace) = run_one(&options, Load::Servers, Trace::new(echo))?;
+    Ok(Report { seed, trace_hash: trace.hash(), counters })
 }
 
 /// Excludes one class of faults after the other while the run still fails. Returns the classes that
@@ -70,27 +70,27 @@ pub fn shrink(failure: &Failure, planted: Planted) -> Vec<Class> {
 
 /// Runs one seed with these options. Passes each line of the trace to `echo`, if there is one.
 pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
-    let (mut figures, trace) = run_one(options, Load::Protection, Trace::new(echo))?;
+    let (mut counters, trace) = run_one(options, Load::Protection, Trace::new(echo))?;
     let seed = options.seed;
     if !seed.is_multiple_of(servers::SHARE) {
-        return Ok(Report { seed, trace_hash: trace.hash(), figures });
+        return Ok(Report { seed, trace_hash: trace.hash(), counters });
     }
     let (more, trace) = run_one(options, Load::Servers, trace)?;
-    figures.add(&more);
-    Ok(Report { seed, trace_hash: trace.hash(), figures })
+    counters.add(&more);
+    Ok(Report { seed, trace_hash: trace.hash(), counters })
 }
 
-fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Figures, Trace), Box<Failure>> {
+fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Trace), Box<Failure>> {
     let mut world = World::new(options, load, trace);
     let lived = catch_unwind(AssertUnwindSafe(|| world.live()));
     let panicked =
-        |panic: Box<dyn Any + Send>| Violation::new(Checker::Running, format!("panic: {}", said(&*panic)));
+        |panic: Box<dyn Any + Send>| Violation::new(Checker::Running, format!("panic: {}", panic_message(&*panic)));
     match lived.unwrap_or_else(|panic| Err(panicked(panic))) {
         Ok(()) => {
-            let mut figures = world.figures;
-            (figures.time, figures.entries) = (world.now, world.checks.entries());
-            figures.servers = world.site().map(|site| site.work()).unwrap_or_default();
-            Ok((figures, world.trace))
+            let mut counters = world.counters;
+            (counters.time, counters.entries) = (world.now, world.checks.entries());
+            counters.servers = world.site().map(|site| site.work()).unwrap_or_default();
+            Ok((counters, world.trace))
         }
         Err(violation) => {
             let (seed, trace_hash) = (options.seed, world.trace.hash());
@@ -101,7 +101,7 @@ fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Figures, Trac
 }
 
 /// The message of a panic.
-pub(super) fn said(panic: &(dyn Any + Send)) -> String {
+pub(super) fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(ToString::to_string);
     let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
     text.unwrap_or_default()
@@ -119,12 +119,12 @@ impl World {
         self.heal();
         self.await_level(LEADER_WITHIN, "no host leads", Self::is_led)?;
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)?;
-        let is_settled: Level = |world| world.unrest_of_servers().is_none() && world.is_at_rest();
+        let is_settled: Level = |world| world.pending_work_of_servers().is_none() && world.is_at_rest();
         self.await_level(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
         if self.faults.erases() {
             self.grow_old()?;
         }
-        self.figures.erased = self.checks.at_end(&self.hosts)?;
+        self.counters.erased = self.checks.at_end(&self.hosts)?;
         Ok(())
     }
 
@@ -152,12 +152,12 @@ impl World {
         if self.faults.has_administrator() {
             self.let_join();
         }
-        let sleeper = self.prng.pick(&self.members).copied();
-        if let Some(id) = sleeper.filter(|id| self.faults.has_sleeper() && self.can_lose(*id)) {
-            self.sleeper = Some(id);
+        let offline_host = self.prng.pick(&self.members).copied();
+        if let Some(id) = offline_host.filter(|id| self.faults.has_offline_host() && self.can_lose(*id)) {
+            self.offline_host = Some(id);
             self.crash(id, End::PowerCut, ERASED_WITHIN);
             self.await_level(ERASED_WITHIN, "nothing is erased", Self::is_erased)?;
-            self.sleeper = None;
+            self.offline_host = None;
             self.schedule(Duration::ZERO, Event::Restart(id));
         }
         self.await_level(ERASED_WITHIN, "nothing is erased", Self::is_erased)
@@ -226,13 +226,13 @@ impl World {
     }
 
     fn is_at_rest(&self) -> bool {
-        self.unrest().next().is_none()
+        self.pending_work().next().is_none()
     }
 
     /// The conditions that are not met yet. At rest, every request is answered, every observation
     /// recorded, every provisional block decided, every end of a block recorded, and every host
     /// active and up to date, except for lost ones.
-    fn unrest(&self) -> impl Iterator<Item = &'static str> {
+    fn pending_work(&self) -> impl Iterator<Item = &'static str> {
         let all: [(&str, Level); 6] = [
             ("wishes are open", |world| world.workload.open_submissions() == 0),
             ("observations are missing", |world| world.checks.all_observed(&world.hosts)),
@@ -249,7 +249,7 @@ impl World {
 
     /// All members that are neither lost nor meant to be off.
     pub(super) fn living(&self) -> impl Iterator<Item = &Host> {
-        let members = self.members.iter().filter(|id| Some(**id) != self.sleeper);
+        let members = self.members.iter().filter(|id| Some(**id) != self.offline_host);
         members.filter_map(|id| self.hosts.get(id)).filter(|host| host.health != Health::Lost)
     }
 
@@ -282,7 +282,7 @@ impl World {
             let status = node.consensus();
             let active: Vec<_> = self.members.iter().map(|id| node.model().host_is_active(*id)).collect();
             let votes = Quorum::of(node);
-            format!("{} active {active:?}, {votes:?}", crate::check::picture(&status, node.applied()))
+            format!("{} active {active:?}, {votes:?}", crate::check::status_line(&status, node.applied()))
         });
         let unsettled = self.living().filter_map(|host| Some((host, host.node()?)));
         let unsettled = unsettled.flat_map(|(host, node)| {
@@ -291,7 +291,7 @@ impl World {
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
         let (open, missing) = (self.workload.open_submissions(), self.checks.missing(&self.hosts));
-        let unrest: Vec<String> = self.unrest().map(str::to_owned).chain(self.unrest_of_servers()).collect();
-        format!("{unrest:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
+        let pending_work: Vec<String> = self.pending_work().map(str::to_owned).chain(self.pending_work_of_servers()).collect();
+        format!("{pending_work:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
     }
 }

@@ -13,7 +13,7 @@ use super::{Event, World};
 use crate::check::Violation;
 use crate::disk::End;
 use crate::faults::Class;
-use crate::servers::{Around, Request, STEP, Site};
+use crate::servers::{StepContext, Request, STEP, Site};
 
 /// Every seed that this divides has a second run, with virtual servers.
 pub(super) const SHARE: u64 = 16;
@@ -49,7 +49,7 @@ impl World {
         let pairs = self.members.iter().flat_map(|from| self.members.iter().map(move |to| (*from, *to)));
         let cut = pairs.filter(|(from, to)| from != to && !self.network.connects(now, *from, *to)).collect();
         let states = nodes.iter().map(|(host, node)| (host.id, node.model().compute())).collect();
-        let requests = site.step(&Around { now, states, cut })?;
+        let requests = site.step(&StepContext { now, states, cut })?;
         let leaders = nodes.iter().filter(|(_, node)| node.consensus().role == Role::Leader);
         let due = leaders.filter(|(host, node)| node.model().compute().may_be_due(host.now(now).wall));
         for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
@@ -107,7 +107,7 @@ impl World {
     }
 
     /// Why the machines do not match the log yet.
-    pub(super) fn unrest_of_servers(&self) -> Option<String> {
-        self.servers.as_ref()?.site.unrest(self.now)
+    pub(super) fn pending_work_of_servers(&self) -> Option<String> {
+        self.servers.as_ref()?.site.pending_work(self.now)
     }
 }

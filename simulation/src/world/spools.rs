@@ -20,17 +20,17 @@ impl World {
 
     fn wake_spool(&mut self, id: HostId) {
         let Some(host) = self.hosts.get(&id).filter(|host| host.spool.wants_to_work()) else { return };
-        let life = host.life();
+        let process_id = host.process_id();
         let after = self.prng.up_to(WRITER_WITHIN);
-        self.schedule(after, Event::SpoolTakes(id, life));
+        self.schedule(after, Event::SpoolTakes(id, process_id));
     }
 
     pub(super) fn spool_takes(&mut self, id: HostId) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.spool.wants_to_work()) else { return };
         host.spool.take();
-        let life = host.life();
+        let process_id = host.process_id();
         let after = self.faults.sync_time();
-        self.schedule(after, Event::SpoolFinishes(id, life));
+        self.schedule(after, Event::SpoolFinishes(id, process_id));
     }
 
     pub(super) fn spool_finishes(&mut self, id: HostId) -> Result<(), Violation> {
@@ -69,8 +69,8 @@ impl World {
             host.note_loss();
         }
         self.wake_spool(id);
-        if let Some(life) = self.hosts.get(&id).map(Host::life) {
-            self.schedule(WRITER_IDLE, Event::WriterIdles(id, life));
+        if let Some(process_id) = self.hosts.get(&id).map(Host::process_id) {
+            self.schedule(WRITER_IDLE, Event::WriterIdles(id, process_id));
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ use crate::prng::Prng;
 use crate::servers::engine::{Engine, SHARED, Store, problem};
 use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
-use crate::servers::{Around, LEASE_SECONDS, Request, Site};
+use crate::servers::{StepContext, LEASE_SECONDS, Request, Site};
 
 /// Entries after which the cluster goes on from a saved state.
 const SAVED_EVERY: u64 = 256;
@@ -277,14 +277,14 @@ impl Cluster {
         self.report_faults();
         self.report_sip();
         self.run_hooks();
-        self.keep_house();
-        let mut around = Around { now, states: BTreeMap::new(), cut: [].into() };
+        self.run_housekeeping();
+        let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
         for (host, own) in self.machines.iter().filter(|(_, own)| own.power == Power::On && !own.is_crashed) {
-            around.states.insert(*host, own.old_state.as_deref().unwrap_or(self.model.compute()));
+            context.states.insert(*host, own.old_state.as_deref().unwrap_or(self.model.compute()));
             let others = self.machines.keys().filter(|_| own.in_majority_since.is_none());
-            around.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
+            context.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
         }
-        self.in_flight = self.site.work_for_a_step(&around);
+        self.in_flight = self.site.work_for_a_step(&context);
     }
 
     pub(super) fn report_from(&mut self, host: HostId, report: Report) {
@@ -364,7 +364,7 @@ impl Cluster {
         }
     }
 
-    fn keep_house(&mut self) {
+    fn run_housekeeping(&mut self) {
         let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
         let (mut marks, mut pings) = (Vec::new(), Vec::new());
         for (host, own) in &mut self.machines {

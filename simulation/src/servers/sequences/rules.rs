@@ -38,7 +38,7 @@ pub(super) struct Judge {
     pub(super) verdict: Verdict,
     writes: Writes,
     /// Changes when a volume or a snapshot comes or goes.
-    stock: u64,
+    storage_revision: u64,
     /// What each server's own volume last held.
     newest: BTreeMap<Server, Write>,
     /// The newest write of each server of the shared pool.

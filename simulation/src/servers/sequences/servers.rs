@@ -128,7 +128,7 @@ impl World {
         let server = self.add(side, (&name, &line), command)?;
         self.note_copy(server, (side, point.vps), &point.profile, with_trunks);
         let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
-        self.note_heir(server, (side, point.vps), is_found.then_some(&point.profile));
+        self.note_inherited_grants(server, (side, point.vps), is_found.then_some(&point.profile));
         self.note_ports_of_copy(server, &point.profile, Some((side, point.vps)));
         self.give_up_left_behind(side, point);
         Some(server)
@@ -160,7 +160,7 @@ impl World {
         let place = self.vps(server)?.place.clone();
         self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);
-        self.note_heir(server, (from, manifest.id), Some(&spec));
+        self.note_inherited_grants(server, (from, manifest.id), Some(&spec));
         self.note_ports_of_copy(server, &spec, None);
         Some(())
     }

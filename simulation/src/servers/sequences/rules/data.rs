@@ -142,7 +142,7 @@ impl World {
             epochs.chain(store.snapshots.values().copied()).fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
                 >> 1
         });
-        if std::mem::replace(&mut self.judge.stock, stock) == stock {
+        if std::mem::replace(&mut self.judge.storage_revision, stock) == stock {
             return;
         }
         let all = Vec::from_iter(self.stores().flat_map(holdings).chain(self.repository.values().copied()));

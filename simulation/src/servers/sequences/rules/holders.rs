@@ -13,9 +13,9 @@ use crate::servers::sequences::world::{Server, Side, World};
 use crate::servers::sequences::{Check, Excuse};
 
 /// A server on the network, with its settings and the MAC address of its first card.
-pub(super) type Speaker<'a> = (Guest, &'a RunConfig, Option<Mac>);
+pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
-fn addresses<'a>((_, definition, mac): &Speaker<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
+fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
     let own = definition.addresses().map(|card| AllowedAddress::Range(card.address.addr().into()));
     let allowed = VpsOption::allowed_addresses(&definition.options).filter(|_| definition.card.is_some());
     let mac = mac.filter(|_| definition.card.is_some()).map(AllowedAddress::Mac);
@@ -40,10 +40,10 @@ impl World {
     /// A server that may call only at home has that filter, wherever it runs by now. The order does
     /// not reach a host that is away, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
-        let seen = |(guest, definition, _): Speaker<'_>| {
+        let seen = |(guest, definition, _): OnlineServer<'_>| {
             (guest, definition.name.clone(), VpsOption::home_only(&definition.options).is_some())
         };
-        for ((side, host, id), name, has_filter) in Vec::from_iter(self.speakers(false).map(seen)) {
+        for ((side, host, id), name, has_filter) in Vec::from_iter(self.online_servers(false).map(seen)) {
             let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else { continue };
             *has_had_it |= has_filter;
             let is_untold = !*has_had_it && !self.source.follows(host);
@@ -136,13 +136,13 @@ impl World {
         };
         let is_given = self.state(side).servers().any(|vps| vps.id != id && has_it(&vps.profile));
         let is_used = self
-            .speakers(true)
+            .online_servers(true)
             .any(|own| own.0.0 == side && own.0.2 != id && addresses(&own).any(|own| own == address));
         self.judge.shared.extend((is_given || is_used).then_some((side, address)));
     }
 
     /// The servers on the network, and perhaps those that are unplugged.
-    pub(super) fn speakers(&self, with_unplugged: bool) -> impl Iterator<Item = Speaker<'_>> {
+    pub(super) fn online_servers(&self, with_unplugged: bool) -> impl Iterator<Item = OnlineServer<'_>> {
         self.judge.guests.keys().filter_map(move |guest @ (side, host, id)| {
             let engine = self.cluster(*side).site.engines.get(host)?;
             (with_unplugged || engine.is_plugged_in(*id, self.now)).then_some(())?;
@@ -151,12 +151,12 @@ impl World {
     }
 
     pub(super) fn watch_wire(&mut self) {
-        let (speakers, mut clashes) = (Vec::from_iter(self.speakers(false)), Vec::new());
-        let account = |((side, _, id), definition, _): &Speaker<'_>| {
+        let (online_servers, mut clashes) = (Vec::from_iter(self.online_servers(false)), Vec::new());
+        let account = |((side, _, id), definition, _): &OnlineServer<'_>| {
             self.judge.accounts.get(&(*side, *id)).filter(|_| registers(definition))
         };
-        for (place, one) in speakers.iter().enumerate() {
-            for other in speakers.iter().skip(place + 1) {
+        for (place, one) in online_servers.iter().enumerate() {
+            for other in online_servers.iter().skip(place + 1) {
                 let is_shared = |own: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *own));
                 let common = addresses(one)
                     .filter(|own| one.0.0 == other.0.0 && addresses(other).any(|its| its == *own));
@@ -173,7 +173,7 @@ impl World {
                     }
                     None => continue,
                 };
-                let place = |((side, host, _), own, _): &Speaker<'_>| {
+                let place = |((side, host, _), own, _): &OnlineServer<'_>| {
                     format!("{}{} on h{host}", side.prefix(), own.name)
                 };
                 let detail = format!("{} and {} both use {}", place(one), place(other), clash.1);

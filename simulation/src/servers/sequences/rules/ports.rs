@@ -49,7 +49,7 @@ impl World {
     /// The order does not reach a host that is away, but a port that was once seen closed must stay
     /// so.
     pub(super) fn check_closed_ports(&mut self) {
-        let running = Vec::from_iter(self.speakers(false).map(|(guest, definition, _)| {
+        let running = Vec::from_iter(self.online_servers(false).map(|(guest, definition, _)| {
             let rules = VpsOption::ports(&definition.options).unwrap_or(InboundPorts::OPEN);
             (guest, definition.name.clone(), closed_by(rules))
         }));

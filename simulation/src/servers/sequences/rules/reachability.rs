@@ -67,7 +67,7 @@ impl World {
     }
 
     /// A copy needs what its original has. One from a file knows only what the file has.
-    pub(in crate::servers::sequences) fn note_heir(
+    pub(in crate::servers::sequences) fn note_inherited_grants(
         &mut self,
         new: Server,
         of: Server,

@@ -63,7 +63,7 @@ pub(crate) enum Progress {
 }
 
 /// The data that the thread works on.
-struct Bench {
+struct WorkerContext {
     disk: MemoryDisk,
     data: PathBuf,
     cluster: ClusterId,
@@ -72,8 +72,8 @@ struct Bench {
 
 /// The chapters of a host, and the queued orders.
 #[derive(Default)]
-pub(crate) struct Workshop {
-    bench: Option<Bench>,
+pub(crate) struct ChapterWorker {
+    context: Option<WorkerContext>,
     queue: VecDeque<ChapterOrder>,
     in_flight: Option<ChapterOrder>,
     /// What a fetch has brought so far.
@@ -84,7 +84,7 @@ pub(crate) struct Workshop {
     refused: BTreeSet<HostId>,
 }
 
-impl Workshop {
+impl ChapterWorker {
     /// Starts the work on a host's chapters.
     pub(crate) fn open(
         &mut self,
@@ -92,12 +92,12 @@ impl Workshop {
         cluster: ClusterId,
         history: History<MemoryDisk>,
     ) {
-        self.bench = Some(Bench { disk, data, cluster, history });
+        self.context = Some(WorkerContext { disk, data, cluster, history });
     }
 
     /// The host's whole log.
     pub(crate) fn history(&self) -> Option<&History<MemoryDisk>> {
-        self.bench.as_ref().map(|bench| &bench.history)
+        self.context.as_ref().map(|context| &context.history)
     }
 
     /// Queues an order.
@@ -148,13 +148,13 @@ impl Workshop {
 
     /// The current step is complete, or has failed and will be repeated later.
     pub(crate) fn finish(&mut self, donors: &mut Others) -> Result<Progress, ChapterError> {
-        let (Some(bench), Some(order)) = (&self.bench, &self.in_flight) else {
+        let (Some(context), Some(order)) = (&self.context, &self.in_flight) else {
             return Ok(Progress::Done(None));
         };
         let progress = match order {
             ChapterOrder::Fetch(order) => match &mut self.other {
                 None => Progress::Done(Some(Input::FetchFailed { index: order.at.index })),
-                Some(other) => match self.fetcher.step(&bench.history, order, other) {
+                Some(other) => match self.fetcher.step(&context.history, order, other) {
                     Ok(fetched) => fetched.map_or(Progress::Working, |fetched| Progress::Done(Some(fetched))),
                     Err(_) => {
                         self.refused.insert(other.host);
@@ -163,16 +163,16 @@ impl Workshop {
                 },
             },
             ChapterOrder::Chore(chore) => {
-                let mut tools = Tools { history: &bench.history, donors, held: &[], pause: &mut || () };
+                let mut tools = Tools { history: &context.history, donors, held: &[], pause: &mut || () };
                 Progress::Done(chore.work(&mut tools).answer)
             }
-            ChapterOrder::Seal(order) => Progress::Done(Some(bench.seal(order)?)),
+            ChapterOrder::Seal(order) => Progress::Done(Some(context.seal(order)?)),
             ChapterOrder::Count(order) => {
-                let counts = node::seal::count(&bench.history, *order, &mut || ()).ok();
+                let counts = node::seal::count(&context.history, *order, &mut || ()).ok();
                 Progress::Done(Some(Input::Counted { chapter: order.chapter, counts }))
             }
             ChapterOrder::Erase(order) => {
-                order.carry_out(&bench.disk, &bench.data)?;
+                order.carry_out(&context.disk, &context.data)?;
                 Progress::Done(None)
             }
         };
@@ -185,12 +185,12 @@ impl Workshop {
     /// The process ends. Its current work is completed as far as the disk allows, without a report.
     pub(crate) fn end(&mut self) {
         let _ = self.finish(&mut Others::default());
-        (self.bench, self.in_flight, self.other) = (None, None, None);
+        (self.context, self.in_flight, self.other) = (None, None, None);
         self.queue.clear();
     }
 }
 
-impl Bench {
+impl WorkerContext {
     fn seal(&self, order: &SealOrder) -> Result<Input, ChapterError> {
         let Self { disk, data, cluster, history } = self;
         let seal = node::seal::seal(disk, data, (*cluster, history), order, &mut || ())?;
