@@ -24,7 +24,7 @@ struct Tally {
     steps: usize,
     findings: BTreeMap<Check, u64>,
     /// How many seeds have needed each excuse, in all and for each check.
-    excuses: BTreeMap<Excuse, (u64, BTreeMap<Check, u64>)>,
+    exemptions: BTreeMap<Excuse, (u64, BTreeMap<Check, u64>)>,
     /// The shortened sequences that were printed, without their names and numbers.
     shown: BTreeSet<(Check, String)>,
 }
@@ -41,11 +41,11 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     thread::scope(|scope| (0..arguments.threads()).for_each(|_| drop(scope.spawn(work))));
-    let Tally { done, failed, steps, findings, excuses, .. } =
+    let Tally { done, failed, steps, findings, exemptions, .. } =
         tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     findings.iter().for_each(|(check, seeds)| println!("rule {}, {check:?}: {seeds} seeds", check.rule()));
-    for (excuse, text) in Excuse::ALL {
-        let (seeds, checks) = excuses.get(excuse).cloned().unwrap_or_default();
+    for (exemption, text) in Excuse::ALL {
+        let (seeds, checks) = exemptions.get(exemption).cloned().unwrap_or_default();
         println!("excused in {seeds:>4} seeds: {text} {checks:?}");
     }
     println!("{done} seeds with {steps} steps, {failed} failed; commit {}", commit());
@@ -88,8 +88,8 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let mut tally = lock();
     (tally.done, tally.steps) = (tally.done + 1, tally.steps + steps.len());
     tally.failed += u64::from(!verdict.findings.is_empty());
-    for (excuse, checks) in verdict.excuses {
-        let (seeds, by_check) = tally.excuses.entry(excuse).or_default();
+    for (exemption, checks) in verdict.exemptions {
+        let (seeds, by_check) = tally.exemptions.entry(exemption).or_default();
         *seeds += 1;
         checks.into_iter().for_each(|check| *by_check.entry(check).or_default() += 1);
     }

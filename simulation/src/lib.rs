@@ -54,7 +54,7 @@ pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
 pub use regressions::regressions;
-pub use servers::{Excused, EngineDefect, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
+pub use servers::{ExemptionCounts, EngineDefect, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
 pub use trace::Echo;
 pub use world::{
     Failure, Counters, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,

@@ -211,9 +211,9 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let (mut failed, mut sum) = (0, Work::default());
     match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix(1)?))) {
         Ok(kinds) => {
-            for (kind, Work { done, undone, kills, excused, .. }) in kinds {
+            for (kind, Work { done, undone, kills, exempted, .. }) in kinds {
                 println!("{kind:<24} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
-                sum.excused.add(&excused);
+                sum.exempted.add(&exempted);
             }
         }
         Err(violation) => {

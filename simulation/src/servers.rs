@@ -76,12 +76,12 @@ pub struct Work {
     /// Processes, engine services and machines that were killed.
     pub kills: u64,
     /// Exemptions from the checks.
-    pub excused: Excused,
+    pub exempted: ExemptionCounts,
 }
 
 /// How many runs have needed each exemption from the checks of virtual servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Excused {
+pub struct ExemptionCounts {
     /// A server ran twice after a forced takeover.
     pub forced: u64,
     /// A server ran twice because the engine service, which had to stop it, was dead.
@@ -90,7 +90,7 @@ pub struct Excused {
     pub interrupted_rollback: u64,
 }
 
-impl Excused {
+impl ExemptionCounts {
     /// Adds the counters of another run.
     pub fn add(&mut self, Self { forced, unwatched, interrupted_rollback }: &Self) {
         self.forced += forced;
@@ -101,7 +101,7 @@ impl Excused {
 
 impl Work {
     /// Adds the counters of another run.
-    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills, excused }: &Self) {
+    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills, exempted }: &Self) {
         self.done += done;
         self.undone += undone;
         self.moves += moves;
@@ -109,7 +109,7 @@ impl Work {
         self.lapses += lapses;
         self.failovers += failovers;
         self.kills += kills;
-        self.excused.add(excused);
+        self.exempted.add(exempted);
     }
 }
 

@@ -47,9 +47,9 @@ fn a_stored_sequence_is_read_back_and_a_changed_meaning_is_found() {
 }
 
 #[test]
-fn an_excuse_is_counted_only_where_a_check_needs_it() {
-    assert_eq!(judge(&in_order(&["create", "stall_ceph"], 1)).excuses, [].into());
-    let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).excuses);
+fn an_exemption_is_counted_only_where_a_check_needs_it() {
+    assert_eq!(judge(&in_order(&["create", "stall_ceph"], 1)).exemptions, [].into());
+    let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
     assert!(
         all.any(|own| own.get(&Excuse::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
     );
@@ -123,7 +123,7 @@ fn every_command_is_drawn_or_excused() {
         forecasts += verdict.forecasts;
     }
     assert!(0 < forecasts, "no forecast was judged");
-    let unexcused = COMMANDS.iter().filter(|(_, excuse)| excuse.is_none()).map(|(name, _)| *name);
+    let unexcused = COMMANDS.iter().filter(|(_, exemption)| exemption.is_none()).map(|(name, _)| *name);
     let missing = Vec::from_iter(unexcused.filter(|name| !accepted.contains(name)));
     assert!(missing.is_empty(), "no step makes a cluster accept {missing:?}");
 }

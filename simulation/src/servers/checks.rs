@@ -139,7 +139,7 @@ impl Checks {
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => job.vps().and_then(|vps| state.labelled(vps, label)).is_some(),
             Kind::Rollback { .. } if is_interrupted(job) => {
-                self.work.excused.interrupted_rollback = 1;
+                self.work.exempted.interrupted_rollback = 1;
                 is_done
             }
             Kind::Rollback { .. } => {
@@ -208,9 +208,9 @@ impl Checks {
                     machines.engines.iter().any(|(other, its)| other != host && its.is_plugged_in(*vps, now))
                 };
                 if self.forced.contains(&(*vps, *host)) {
-                    self.work.excused.forced |= u64::from(is_twice());
+                    self.work.exempted.forced |= u64::from(is_twice());
                 } else if self.spares_unwatched && engine.lacks_classifier && !engine.is_up() {
-                    self.work.excused.unwatched |= u64::from(is_twice());
+                    self.work.exempted.unwatched |= u64::from(is_twice());
                 } else {
                     let other = hosts.insert(*vps, *host);
                     holds(other.is_none(), || {
@@ -361,11 +361,11 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
         holds(is_there, || format!("lost: {point:?}"))?;
     }
     for vps in state.servers() {
-        let excuses =
+        let exemptions =
             |job: &Job| job.vps() == Some(vps.id) && (job.creates_server() || job.work == Kind::Delete);
         let is_there =
             machines.store(&vps.place).and_then(|store| store.volume(vps.id, &vps.place.pool)).is_some();
-        holds(is_there || state.open_jobs().any(excuses) || awaits_rollback(state, vps), || {
+        holds(is_there || state.open_jobs().any(exemptions) || awaits_rollback(state, vps), || {
             format!("no volume: {vps:?}")
         })?;
     }

@@ -357,7 +357,7 @@ fn suffer(plain: &mut PlainCluster, id: JobId, interference: Interference) -> Re
         done: is_done.into(),
         undone: (!is_done).into(),
         kills,
-        excused: plain.site.work().excused,
+        exempted: plain.site.work().exempted,
         ..Work::default()
     })
 }

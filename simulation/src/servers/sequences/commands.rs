@@ -15,9 +15,9 @@ const NO_FOREIGN_MACHINES: Option<&str> = Some("the simulated networks have no m
 const RETIRED: Option<&str> = Some("it only keeps a position, and cannot be sent");
 
 macro_rules! commands {
-    ($( $name:literal: $pattern:pat => $excuse:expr; )+) => {
+    ($( $name:literal: $pattern:pat => $exemption:expr; )+) => {
         /// The name of each command, and the reason why no step draws it, if none does.
-        pub const COMMANDS: &[(&str, Option<&str>)] = &[$( ($name, $excuse), )+];
+        pub const COMMANDS: &[(&str, Option<&str>)] = &[$( ($name, $exemption), )+];
 
         pub(super) const fn name_of(command: &Asked) -> &'static str {
             match command { $( $pattern => $name, )+ }

@@ -30,7 +30,7 @@ impl World {
             let is_death = side == Side::Source && power != Power::On;
             let forecast = self.forecast(host).filter(|_| is_death);
             if is_death && forecast.is_none() {
-                self.excuse(Check::ForecastWrong, Excuse::NoForecast);
+                self.exemption(Check::ForecastWrong, Excuse::NoForecast);
             }
             self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
             self.judge.forecast = forecast;
@@ -197,7 +197,7 @@ impl World {
         self.submit(Side::Source, &format!("host remove h{host}"), CommandBody::RemoveHost { host }).ok()?;
         self.fault_at = self.now;
         self.give_up(&named, None);
-        self.excuse_moves(None, Excuse::HostRemoved);
+        self.exempt_moves(None, Excuse::HostRemoved);
         self.check_removal(host, &before, &question);
         Some(())
     }
@@ -224,7 +224,7 @@ impl World {
         let before = self.source.state().clone();
         self.source.go_on_alone(survivor);
         self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
-        self.excuse_moves(None, Excuse::HostRemoved);
+        self.exempt_moves(None, Excuse::HostRemoved);
         self.check_repository(&before);
         Some(())
     }

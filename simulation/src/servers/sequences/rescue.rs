@@ -37,7 +37,7 @@ impl World {
             let before = wanted.len();
             wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
             if wanted.len() < before {
-                self.excuse(Check::DeadEnd, Excuse::NoCopyLeft);
+                self.exemption(Check::DeadEnd, Excuse::NoCopyLeft);
             }
             self.come_to_rest();
         }

@@ -23,7 +23,7 @@ impl World {
             ComputeCommand::SetDefaults(change),
         )
         .ok()?;
-        self.excuse_moves(None, Excuse::CopiesChanged);
+        self.exempt_moves(None, Excuse::CopiesChanged);
         Some(())
     }
 
@@ -33,7 +33,7 @@ impl World {
         let line = format!("server set {} {option:?}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
             .ok()?;
-        self.excuse_moves(Some(vps.id), Excuse::CopiesChanged);
+        self.exempt_moves(Some(vps.id), Excuse::CopiesChanged);
         Some(())
     }
 

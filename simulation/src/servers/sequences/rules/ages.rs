@@ -21,10 +21,10 @@ impl World {
     }
 
     /// A person has removed copies of one server or of any, so its move need not keep their number.
-    pub(in crate::servers::sequences) fn excuse_moves(&mut self, only: Option<VpsId>, excuse: Excuse) {
+    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<VpsId>, exemption: Excuse) {
         for (id, (_, own)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().job(*id).and_then(Job::vps) {
-                own.get_or_insert(excuse);
+                own.get_or_insert(exemption);
             }
         }
     }
@@ -51,9 +51,9 @@ impl World {
                 state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(vps))
             });
             let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
-            let excuse =
+            let exemption =
                 is_leaving.then_some(Excuse::LeavesCeph).or((!is_copied).then_some(Excuse::CopiesOff));
-            self.judge.moves.insert(job.id, (self.hosts_with_points(id), excuse));
+            self.judge.moves.insert(job.id, (self.hosts_with_points(id), exemption));
         } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
@@ -75,12 +75,12 @@ impl World {
                 true => {
                     self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
                 }
-                false => self.excuse(Check::OutdatedCopy, Excuse::SiteUnheard),
+                false => self.exemption(Check::OutdatedCopy, Excuse::SiteUnheard),
             }
         }
         let after = self.hosts_with_points(id);
         match self.judge.moves.remove(&job.id).filter(|(before, _)| after < *before) {
-            Some((_, Some(excuse))) => self.excuse(Check::FewerCopies, excuse),
+            Some((_, Some(exemption))) => self.exemption(Check::FewerCopies, exemption),
             Some((before, None)) => self.find(
                 Check::FewerCopies,
                 format!("{before} hosts had a recovery point of {name}, and {after} have one now"),
@@ -126,7 +126,7 @@ impl World {
                 let newest = state
                     .replicas(vps)
                     .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
-                let excuses = [
+                let exemptions = [
                     (!all_answer, Excuse::HostAway),
                     (!self.has_pool_beside(&vps.place), Excuse::PoolsBroken),
                     (tried.contains(name), Excuse::CopyFailed),
@@ -134,11 +134,11 @@ impl World {
                 ];
                 let detail =
                     format!("{name} has not copied {} since its data was replaced", vps.profile.name);
-                (!self.is_current(*id, self.contents(Side::Source, newest)?)).then_some((excuses, detail))
+                (!self.is_current(*id, self.contents(Side::Source, newest)?)).then_some((exemptions, detail))
             },
         );
-        for (excuses, detail) in Vec::from_iter(late) {
-            self.find_unless(Check::NotCopiedAgain, &excuses, detail);
+        for (exemptions, detail) in Vec::from_iter(late) {
+            self.find_unless(Check::NotCopiedAgain, &exemptions, detail);
         }
     }
 

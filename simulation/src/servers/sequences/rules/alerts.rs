@@ -18,7 +18,7 @@ impl World {
         let off = state.servers().filter(|vps| vps.is_on && !self.serves(vps));
         for vps in Vec::from_iter(off.cloned()) {
             let (name, host) = (&vps.profile.name, vps.place.host);
-            let excuses = [
+            let exemptions = [
                 (!self.source.has_leader(), Excuse::NoLeader),
                 (self.source.state().taken_over_by(vps.id).is_some(), Excuse::AtSite),
                 (self.is_busy((Side::Source, vps.id)), Excuse::TaskOpen),
@@ -31,14 +31,14 @@ impl World {
                     !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
                 self.find_unless(
                     Check::OffUntold,
-                    &[[(has_alert, Excuse::HostAway)].as_slice(), &excuses].concat(),
+                    &[[(has_alert, Excuse::HostAway)].as_slice(), &exemptions].concat(),
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
             if let Some(Ok(at)) = self.source.state().failover_of(&vps, self.source.clock()) {
                 self.find_unless(
                     Check::NoFailover,
-                    &excuses,
+                    &exemptions,
                     format!("{name} does not fail over to h{}", at.host),
                 );
             }

@@ -82,7 +82,7 @@ impl World {
             all
         }));
         if self.give_up(&lost, None) {
-            self.excuse(Check::WriteLost, Excuse::DiskGone);
+            self.exemption(Check::WriteLost, Excuse::DiskGone);
         }
     }
 
@@ -150,29 +150,29 @@ impl World {
     }
 
     /// Checks that `held` has every write that is owed. Data in `excused` covers one as well.
-    fn check_writes(&mut self, check: Check, held: &[Write], excused: &[(Write, Excuse)], problem: &str) {
+    fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Excuse)], problem: &str) {
         let writes = &self.judge.writes;
         let missing = writes.owed().filter(|own| !held.iter().any(|last| writes.has(*last, own.newest)));
         let missing = Vec::from_iter(missing.map(|own| {
-            let mut excuses =
-                Vec::from_iter(excused.iter().map(|(last, excuse)| (writes.has(*last, own.newest), *excuse)));
-            excuses.push((self.was_given_up(own.writer), Excuse::CustomerRemoved));
-            (excuses, format!("{}the newest write of {} {problem}", own.writer.0.prefix(), own.name))
+            let mut exemptions =
+                Vec::from_iter(exempted.iter().map(|(last, exemption)| (writes.has(*last, own.newest), *exemption)));
+            exemptions.push((self.was_given_up(own.writer), Excuse::CustomerRemoved));
+            (exemptions, format!("{}the newest write of {} {problem}", own.writer.0.prefix(), own.name))
         }));
-        missing.into_iter().for_each(|(excuses, detail)| self.find_unless(check, &excuses, detail));
+        missing.into_iter().for_each(|(exemptions, detail)| self.find_unless(check, &exemptions, detail));
     }
 
     pub(super) fn check_announcements(&mut self) {
-        let (mut told, mut excused) = (self.in_use(|_| true), Vec::new());
+        let (mut told, mut exempted) = (self.in_use(|_| true), Vec::new());
         // An image may wait for its host or for Ceph. `check_images` finds one that waits in vain.
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
         for (id, write) in ceph.store.holdings() {
             if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
-                excused.push((write, Excuse::HostAway));
+                exempted.push((write, Excuse::HostAway));
             } else if state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED) {
-                excused.push((write, Excuse::RemovalDue));
+                exempted.push((write, Excuse::RemovalDue));
             } else if self.is_busy((Side::Source, id)) {
-                excused.push((write, Excuse::TaskOpen));
+                exempted.push((write, Excuse::TaskOpen));
             }
         }
         for (side, host, disk) in self.disks() {
@@ -180,9 +180,9 @@ impl World {
             // The alert about a host that is away, or a task that is open, stands for its data.
             for (id, write) in disk.holdings() {
                 if !self.cluster(side).follows(host) {
-                    excused.push((write, Excuse::HostAway));
+                    exempted.push((write, Excuse::HostAway));
                 } else if self.is_busy((side, id)) {
-                    excused.push((write, Excuse::TaskOpen));
+                    exempted.push((write, Excuse::TaskOpen));
                 }
             }
             for point in state.points().filter(|point| point.place.host == host) {
@@ -191,12 +191,12 @@ impl World {
                 } else if let SnapshotPurpose::Labelled(label) = &point.keeper
                     && label.starts_with("before-rollback-")
                 {
-                    excused.extend(self.contents(side, point).map(|write| (write, Excuse::BeforeRollback)));
+                    exempted.extend(self.contents(side, point).map(|write| (write, Excuse::BeforeRollback)));
                 }
             }
         }
         if !self.judge.verdict.findings.contains_key(&Check::WriteLost) {
-            self.check_writes(Check::WriteUntold, &told, &excused, "is in no server, and no alert names it");
+            self.check_writes(Check::WriteUntold, &told, &exempted, "is in no server, and no alert names it");
         }
     }
 }

@@ -80,7 +80,7 @@ impl World {
                 Some(_) | None => {
                     self.judge.verdict.forecasts += 1;
                     if arrived_on != now_on {
-                        self.excuse(Check::ForecastWrong, Excuse::MovedOn);
+                        self.exemption(Check::ForecastWrong, Excuse::MovedOn);
                     }
                     continue;
                 }

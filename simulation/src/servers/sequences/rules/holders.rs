@@ -95,7 +95,7 @@ impl World {
         let is_known = is_known
             && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
         if !with_trunks && !is_known {
-            self.excuse(Check::TrunkTwice, Excuse::OriginalUnknown);
+            self.exemption(Check::TrunkTwice, Excuse::OriginalUnknown);
         }
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
@@ -177,12 +177,12 @@ impl World {
                     format!("{}{} on h{host}", side.prefix(), own.name)
                 };
                 let detail = format!("{} and {} both use {}", place(one), place(other), clash.1);
-                clashes.push((clash.0, detail, self.excuse_for(one.0, other.0)));
+                clashes.push((clash.0, detail, self.exemption_for(one.0, other.0)));
             }
         }
-        for (check, detail, excuse) in clashes.into_iter().chain(self.announced_twice()) {
-            match excuse {
-                Some(excuse) => self.excuse(check, excuse),
+        for (check, detail, exemption) in clashes.into_iter().chain(self.announced_twice()) {
+            match exemption {
+                Some(exemption) => self.exemption(check, exemption),
                 None => self.find(check, detail),
             }
         }
@@ -205,14 +205,14 @@ impl World {
             (
                 Check::AddressTwice,
                 format!("h{} and h{} both announce {address}", one.1, other.1),
-                self.excuse_for(one, other),
+                self.exemption_for(one, other),
             )
         };
         pairs.map(clash).collect()
     }
 
     /// That each excuse has an end is checked at rest, under rule 5.
-    fn excuse_for(&self, one: Guest, other: Guest) -> Option<Excuse> {
+    fn exemption_for(&self, one: Guest, other: Guest) -> Option<Excuse> {
         let own = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
         let is_unheard = one.0 != other.0
             && !self

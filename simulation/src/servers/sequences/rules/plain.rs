@@ -46,8 +46,8 @@ pub(in crate::servers::sequences) struct Paths {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn excuse_guest(&mut self, guest: Guest, excuse: Excuse) {
-        self.judge.guests.insert(guest, Some(excuse));
+    pub(in crate::servers::sequences) fn exempt_guest(&mut self, guest: Guest, exemption: Excuse) {
+        self.judge.guests.insert(guest, Some(exemption));
     }
 
     /// Whether hosts cannot hear each other's claims, or could not a moment ago.
@@ -131,7 +131,7 @@ impl World {
             let state = self.source.state();
             let is_asked_for =
                 |job: &Job| job.vps() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
-            let excuses = [
+            let exemptions = [
                 (state.open_jobs().any(is_asked_for), Excuse::TaskOpen),
                 (!self.must_be_fenced(host, id), Excuse::MajorityLease),
                 (was_split, Excuse::SplitSwitch),
@@ -140,7 +140,7 @@ impl World {
                 "{} is unplugged on h{host}, where phones could reach it",
                 self.name((Side::Source, id))
             );
-            self.find_unless(Check::WorseThanPlain, &excuses, detail);
+            self.find_unless(Check::WorseThanPlain, &exemptions, detail);
         }
     }
 
@@ -210,22 +210,22 @@ impl World {
         let (from, name) = (job.at.host, self.name((Side::Source, id)));
         if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
             let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
-            let excuses = [(!self.source.members().iter().any(is_open), Excuse::HostAway)];
+            let exemptions = [(!self.source.members().iter().any(is_open), Excuse::HostAway)];
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
-            self.find_unless(Check::FailoverToNowhere, &excuses, detail);
+            self.find_unless(Check::FailoverToNowhere, &exemptions, detail);
         }
         let has_run = self.judge.plain.stays.contains_key(&(from, id));
         let is_back = self
             .source
             .is(from, |own| own.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
         if self.is_well(from) && (has_run || is_back) {
-            let excuses = [
+            let exemptions = [
                 (!is_back && !self.must_be_fenced(from, id), Excuse::MajorityLease),
                 (!is_back && self.is_split(), Excuse::SplitSwitch),
             ];
             self.find_unless(
                 Check::NeedlessFailover,
-                &excuses,
+                &exemptions,
                 format!("{name} fails over from h{from}, which serves it"),
             );
         }

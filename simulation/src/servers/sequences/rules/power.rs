@@ -185,7 +185,7 @@ impl World {
                 .guests
                 .iter_mut()
                 .filter(|((side, _, own), _)| (*side, *own) == (Side::Source, other_id(id)));
-            twins.for_each(|(_, excuse)| *excuse = Some(Excuse::SiteUnheard));
+            twins.for_each(|(_, exemption)| *exemption = Some(Excuse::SiteUnheard));
         } else if job.is_failback() {
             self.judge.taken.remove(&id);
             let desired_power = self.desired_power_of((Side::Site, other_id(id)));
@@ -257,8 +257,8 @@ impl World {
         self.judge.guests.retain(|guest, _| guests.contains(guest));
         for guest in guests {
             if !self.judge.guests.contains_key(&guest) {
-                let excuse = self.judge_start(guest);
-                self.judge.guests.insert(guest, excuse);
+                let exemption = self.judge_start(guest);
+                self.judge.guests.insert(guest, exemption);
             }
         }
     }
@@ -281,16 +281,16 @@ impl World {
         let is_moved = self.state(side).open_jobs().any(|job| job.vps() == Some(id) && job.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
-            let excuses = [(is_unheard, Excuse::SiteUnheard), (is_moved, Excuse::LiveMove)];
-            self.find_unless(Check::StartedBesideSite, &excuses, detail.clone());
+            let exemptions = [(is_unheard, Excuse::SiteUnheard), (is_moved, Excuse::LiveMove)];
+            self.find_unless(Check::StartedBesideSite, &exemptions, detail.clone());
         }
         if is_off {
-            let excuses = [
+            let exemptions = [
                 (self.now <= since + IN_FLIGHT, Excuse::StartInFlight),
                 (is_alone, Excuse::Alone),
                 (is_moved, Excuse::LiveMove),
             ];
-            self.find_unless(Check::StartedByItself, &excuses, detail);
+            self.find_unless(Check::StartedByItself, &exemptions, detail);
         }
         (is_alone && !is_by_service).then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
     }
@@ -307,13 +307,13 @@ impl World {
             let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
             let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
             if is_off || !is_home || is_elsewhere {
-                let excuses = [
+                let exemptions = [
                     (!is_reached, Excuse::HostAway),
                     (!is_off && is_home && !has_agreed, Excuse::SiteUnheard),
                     (self.is_busy(server), Excuse::TaskOpen),
                 ];
                 let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));
-                self.find_unless(Check::RunsOn, &excuses, detail);
+                self.find_unless(Check::RunsOn, &exemptions, detail);
             }
         }
         for side in Side::BOTH {
@@ -344,7 +344,7 @@ impl World {
             cluster.site.engines.get(&vps.place.host).is_some_and(|own| own.is_plugged_in(vps.id, self.now));
         match self.desired_power_of(server) {
             DesiredPower::Unknown => {
-                self.excuse(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::DesiredPowerUnknown);
+                self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::DesiredPowerUnknown);
                 if unsettled.iter().all(|(applies, _)| !applies) {
                     self.desire_current_power(server, vps.is_on);
                 }

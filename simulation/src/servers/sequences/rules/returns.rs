@@ -61,12 +61,12 @@ impl World {
         let has_fault = !self.source.is(to.host, |own| own.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.fault_at + lasted;
-        let excuses = [
+        let exemptions = [
             (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Excuse::HostAway),
             (has_fault, Excuse::NoForecast),
         ];
         let detail = format!("the failover of {} to h{} fails", self.name((Side::Source, id)), to.host);
-        self.find_unless(Check::PromiseBroken, &excuses, detail);
+        self.find_unless(Check::PromiseBroken, &exemptions, detail);
     }
 
     pub(super) fn check_forwards(&mut self) {

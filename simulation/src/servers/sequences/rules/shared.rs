@@ -43,7 +43,7 @@ impl World {
         {
             let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
             if was_in_ceph && *outcome != JobOutcome::Completed {
-                self.excuse(Check::WriteMissed, Excuse::RollbackFailed);
+                self.exemption(Check::WriteMissed, Excuse::RollbackFailed);
             }
         }
     }
@@ -79,7 +79,7 @@ impl World {
 
     pub(super) fn check_images(&mut self) {
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
-        let excuses = [
+        let exemptions = [
             (!self.source.has_leader(), Excuse::NoLeader),
             (!ceph.stalled.is_empty(), Excuse::CephStalled),
             (state.open_jobs().next().is_some(), Excuse::TaskOpen),
@@ -93,7 +93,7 @@ impl World {
         // No fault and no task excuses a snapshot that the log names and Ceph lacks.
         lost.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
         if let Some(detail) = self.stray_on_hosts().or_else(|| self.untended_orphan()) {
-            self.find_unless(Check::StrayData, &excuses, detail);
+            self.find_unless(Check::StrayData, &exemptions, detail);
         }
         for (id, what) in unnamed {
             let is_due = self.source.state().leftovers().any(|(own, _)| {
@@ -103,7 +103,7 @@ impl World {
             });
             self.find_unless(
                 Check::StrayData,
-                &[[(is_due, Excuse::RemovalDue)].as_slice(), &excuses].concat(),
+                &[[(is_due, Excuse::RemovalDue)].as_slice(), &exemptions].concat(),
                 format!("Ceph keeps {what} of {}", self.name((Side::Source, id))),
             );
         }

@@ -4,7 +4,7 @@
 use super::Check;
 use super::world::World;
 
-macro_rules! excuses {
+macro_rules! exemptions {
     ($( $name:ident $text:literal, )+) => {
         /// An exemption from the rules.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,7 +19,7 @@ macro_rules! excuses {
     };
 }
 
-excuses! {
+exemptions! {
     // Losses that the manual states.
     Forced "after a forced takeover from a host that is on, a server runs twice (failover.md)",
     Alone "a host that is alone starts its servers 30 s after its boot (failover.md)",
@@ -64,14 +64,14 @@ excuses! {
 
 impl World {
     /// Counts a violation under the first excuse that applies. Without one, it is a finding.
-    pub(super) fn find_unless(&mut self, check: Check, excuses: &[(bool, Excuse)], detail: String) {
-        match excuses.iter().find(|(applies, _)| *applies) {
-            Some((_, excuse)) => self.excuse(check, *excuse),
+    pub(super) fn find_unless(&mut self, check: Check, exemptions: &[(bool, Excuse)], detail: String) {
+        match exemptions.iter().find(|(applies, _)| *applies) {
+            Some((_, exemption)) => self.exemption(check, *exemption),
             None => self.find(check, detail),
         }
     }
 
-    pub(super) fn excuse(&mut self, check: Check, excuse: Excuse) {
-        self.judge.verdict.excuses.entry(excuse).or_default().insert(check);
+    pub(super) fn exemption(&mut self, check: Check, exemption: Excuse) {
+        self.judge.verdict.exemptions.entry(exemption).or_default().insert(check);
     }
 }
