@@ -64,7 +64,7 @@ use config::{Config, ConsoleSecurity, LOCAL_TOKEN};
 use consensus::core::Role;
 use engines::supervisor::Pulse;
 use log_format::ids::HostId;
-use node::{HostPicture, Input};
+use node::{HostOverview, Input};
 use tokio::runtime::Runtime;
 
 pub use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
@@ -214,10 +214,10 @@ impl Host {
 
     /// Another host that could lead, if this one does.
     fn heir(&self) -> Option<HostId> {
-        let picture = self.handle.picture().clone().filter(|picture| picture.leader == Some(picture.host))?;
+        let overview = self.handle.overview().clone().filter(|overview| overview.leader == Some(overview.host))?;
         let views = self.handle.views();
-        let is_heir = |host: &&HostPicture| host.host != picture.host && host.role == Some(Role::Follower);
-        picture.hosts.iter().filter(is_heir).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
+        let is_heir = |host: &&HostOverview| host.host != overview.host && host.role == Some(Role::Follower);
+        overview.hosts.iter().filter(is_heir).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
     }
 
     /// Hands leadership to a host that answers, so that a planned stop costs the others no

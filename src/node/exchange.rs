@@ -20,7 +20,7 @@ use crate::seal::fetch::FetchOrder;
 use crate::seal::repair::Mended;
 use crate::state::Chore;
 use crate::{
-    ClusterPicture, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
+    ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
 };
 
 /// What happened.
@@ -199,7 +199,7 @@ pub enum Output {
         upto: LogIndex,
     },
     /// The cluster as this host sees it, for display.
-    Cluster(ClusterPicture),
+    Cluster(ClusterOverview),
     /// The hash of everything that is a fold of the log.
     StateHash {
         /// The caller's name for it.

@@ -71,7 +71,7 @@ pub use observations::{Spooled, given_before};
 pub use outbox::Observation;
 use outbox::Outbox;
 use peers::Peers;
-pub use peers::{ClusterPicture, HostPicture};
+pub use peers::{ClusterOverview, HostOverview};
 use reads::Reads;
 use saving::Saving;
 use submit::{Decided, Requester, Speculation};
@@ -400,7 +400,7 @@ impl Node {
         self.tick_reads(now, outputs);
         self.tick_transfer(outputs);
         self.dispatch(now, outputs);
-        outputs.push(Output::Cluster(self.picture(now)));
+        outputs.push(Output::Cluster(self.overview(now)));
     }
 
     fn handle_peer_message(

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::PoisonError;
 
 use consensus::core::Input as CoreInput;
-use consensus::core::membership::{CatchUp, Change, Desired, Eligibility, Picture, Step, next_step};
+use consensus::core::membership::{CatchUp, Change, Desired, Eligibility, PlannerInput, Step, next_step};
 use log_format::event::HostRole;
 use log_format::ids::{HostId, Incarnation};
 use projections::decide::{CommandBody, HostState, Member};
@@ -140,7 +140,7 @@ impl Node {
     /// reported which they show. That is soft state, so the leader checks it and not the rules.
     pub(super) fn authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
         let CommandBody::RetireAuthority { key_hash } = body else { return None };
-        let shown = self.picture_of_authorities();
+        let shown = self.authorities_in_use();
         let is_free =
             |host: &HostId| shown.get(host).copied().flatten().is_some_and(|shown| shown != *key_hash);
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
@@ -174,14 +174,14 @@ impl Node {
         if let Some(to) = self.heir_with_room(&heirs).or_else(|| self.heir_of_witness(&heirs)) {
             return self.leave_to(to, now, outputs);
         }
-        let picture = Picture {
+        let input = PlannerInput {
             leader: self.identity.host,
             members: &members,
             caught_up: &self.membership.catch_up.caught_up(),
             active: &self.active_hosts(),
             heirs: &heirs,
         };
-        match next_step(&self.desired(&members), &picture) {
+        match next_step(&self.desired(&members), &input) {
             None | Some(Step::Wait) => {}
             Some(Step::Transfer { to }) => self.leave_to(to, now, outputs),
             // A witness that took the last other vote could never hand on.

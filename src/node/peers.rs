@@ -33,7 +33,7 @@ const QUIET_AFTER: Duration = Duration::from_secs(4);
 
 /// The cluster as this host sees it now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterPicture {
+pub struct ClusterOverview {
     /// The cluster.
     pub cluster: ClusterId,
     /// This host.
@@ -54,7 +54,7 @@ pub struct ClusterPicture {
     /// Hosts with a vote.
     pub voters: Vec<HostId>,
     /// Every host.
-    pub hosts: Vec<HostPicture>,
+    pub hosts: Vec<HostOverview>,
     /// Observations that this host could not hand to a leader and dropped.
     pub observations_dropped: u64,
     /// The last order at this host's own console to drop nothing, or to drop again.
@@ -63,7 +63,7 @@ pub struct ClusterPicture {
 
 /// One host as another sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HostPicture {
+pub struct HostOverview {
     /// The host.
     pub host: HostId,
     /// What it is in the cluster.
@@ -268,16 +268,16 @@ impl Node {
     }
 
     /// The authority of the certificate that each host shows, as it said last.
-    pub(super) fn picture_of_authorities(&self) -> BTreeMap<HostId, Option<[u8; 32]>> {
+    pub(super) fn authorities_in_use(&self) -> BTreeMap<HostId, Option<[u8; 32]>> {
         let own = (self.identity.host, self.peers.own_status.authority);
         let others = self.peers.peers.iter().map(|(host, peer)| (*host, peer.said.status.authority));
         others.chain([own]).collect()
     }
 
     /// The cluster as this host sees it now.
-    pub fn picture(&self, now: Now) -> ClusterPicture {
+    pub fn overview(&self, now: Now) -> ClusterOverview {
         let status = self.core.status();
-        let own = HostPicture {
+        let own = HostOverview {
             host: self.identity.host,
             role: Some(status.role),
             presence: Presence::Active,
@@ -288,10 +288,10 @@ impl Node {
             clock_offset_ms: 0,
             status: self.peers.own_status.clone(),
         };
-        let others = self.peers.peers.iter().map(|(&host, peer)| self.picture_of(host, peer, now));
-        let mut hosts: Vec<HostPicture> = others.chain([own]).collect();
-        hosts.sort_by_key(|picture| picture.host);
-        ClusterPicture {
+        let others = self.peers.peers.iter().map(|(&host, peer)| self.overview_of(host, peer, now));
+        let mut hosts: Vec<HostOverview> = others.chain([own]).collect();
+        hosts.sort_by_key(|overview| overview.host);
+        ClusterOverview {
             cluster: self.identity.cluster,
             host: self.identity.host,
             leader: status.leader,
@@ -312,7 +312,7 @@ impl Node {
         }
     }
 
-    fn picture_of(&self, host: HostId, peer: &Peer, now: Now) -> HostPicture {
+    fn overview_of(&self, host: HostId, peer: &Peer, now: Now) -> HostOverview {
         let status = self.core.status();
         let last_heard = peer.last_heard.map(|heard| now.monotonic.saturating_sub(heard));
         let quiet = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
@@ -330,7 +330,7 @@ impl Node {
             Presence::Active => Some(Role::Follower),
             Presence::Inactive | Presence::Unknown => None,
         };
-        HostPicture {
+        HostOverview {
             host,
             role,
             presence,

@@ -92,7 +92,7 @@ pub type Desired = BTreeMap<HostId, Eligibility>;
 
 /// The input of a leader's plan.
 #[derive(Debug, Clone, Copy)]
-pub struct Picture<'a> {
+pub struct PlannerInput<'a> {
     /// The leader itself.
     pub leader: HostId,
     /// The current members.
@@ -122,8 +122,8 @@ pub enum Step {
 
 /// The next step towards `desired`; `None` if nothing can be done now, or the members are as
 /// desired.
-pub fn next_step(desired: &Desired, picture: &Picture<'_>) -> Option<Step> {
-    let planner = Planner { desired, picture };
+pub fn next_step(desired: &Desired, input: &PlannerInput<'_>) -> Option<Step> {
+    let planner = Planner { desired, input };
     planner
         .leave_without_vote()
         .or_else(|| planner.remove_learner())
@@ -143,7 +143,7 @@ pub const fn voters_of(capable: usize) -> usize {
 
 struct Planner<'a> {
     desired: &'a Desired,
-    picture: &'a Picture<'a>,
+    input: &'a PlannerInput<'a>,
 }
 
 impl Planner<'_> {
@@ -162,20 +162,20 @@ impl Planner<'_> {
 
     /// A leader steps down if an entry of the previous leader took its vote and is committed.
     fn leave_without_vote(&self) -> Option<Step> {
-        if self.picture.members.voters.contains(&self.picture.leader) {
+        if self.input.members.voters.contains(&self.input.leader) {
             return None;
         }
         self.hand_over()
     }
 
     fn remove_learner(&self) -> Option<Step> {
-        let mut learners = self.picture.members.learners.iter();
+        let mut learners = self.input.members.learners.iter();
         let gone = learners.find(|host| !self.desired.contains_key(host))?;
         Some(Step::Change(Change::Remove(*gone)))
     }
 
     fn add(&self) -> Option<Step> {
-        let ConfState { voters, learners } = self.picture.members;
+        let ConfState { voters, learners } = self.input.members;
         let is_new = |host: &&HostId| !voters.contains(host) && !learners.contains(host);
         let new = self.desired.keys().find(is_new)?;
         Some(Step::Change(Change::AddLearner(*new)))
@@ -188,11 +188,11 @@ impl Planner<'_> {
         if log_format::planted::is_on("removed_host_counted") {
             return None;
         }
-        let voters = &self.picture.members.voters;
+        let voters = &self.input.members.voters;
         let mut unwanted: Vec<_> = voters.iter().copied().filter(|host| !self.may_vote(*host)).collect();
-        unwanted.sort_by_key(|host| (*host == self.picture.leader, self.picture.heirs.contains(host), *host));
+        unwanted.sort_by_key(|host| (*host == self.input.leader, self.input.heirs.contains(host), *host));
         let first = *unwanted.first()?;
-        if first == self.picture.leader {
+        if first == self.input.leader {
             return self.hand_over();
         }
         if !self.can_do_without(first) {
@@ -207,21 +207,21 @@ impl Planner<'_> {
     /// Whether a majority of these hosts responds. Otherwise they could decide nothing as the only
     /// voters.
     fn can_decide(&self, voters: &[HostId]) -> bool {
-        let Picture { leader, heirs, .. } = self.picture;
+        let PlannerInput { leader, heirs, .. } = self.input;
         let candidates = self.candidates();
         let is_well = |host: &&HostId| *host == leader || heirs.contains(host) || candidates.contains(host);
         voters.len() < 2 * voters.iter().filter(is_well).count()
     }
 
     fn can_do_without(&self, host: HostId) -> bool {
-        let voters = self.picture.members.voters.iter().copied();
+        let voters = self.input.members.voters.iter().copied();
         self.can_decide(&voters.filter(|voter| *voter != host).collect::<Vec<_>>())
     }
 
     /// A vote must go but is needed. First gives a vote to another host, or takes one from a silent
     /// host.
     fn make_room_without(&self, host: HostId) -> Step {
-        let Picture { members, active, .. } = self.picture;
+        let PlannerInput { members, active, .. } = self.input;
         let silent = members.voters.iter().find(|voter| **voter != host && !active.contains(voter));
         let Some(silent) = silent else { return Step::Wait };
         let with = |candidate: HostId| members.voters.iter().copied().chain([candidate]).collect::<Vec<_>>();
@@ -237,7 +237,7 @@ impl Planner<'_> {
     /// The leader must go. Transfers leadership to a remaining voter that can lead. If there is
     /// none, another host must become a voter.
     fn hand_over(&self) -> Option<Step> {
-        let Picture { members, active, heirs, .. } = self.picture;
+        let PlannerInput { members, active, heirs, .. } = self.input;
         let stays = |host: &&HostId| self.may_vote(**host) && members.voters.contains(host);
         if let Some(to) = heirs.iter().find(stays) {
             return Some(Step::Transfer { to: *to });
@@ -250,19 +250,19 @@ impl Planner<'_> {
     }
 
     fn demote_surplus(&self) -> Option<Step> {
-        let voters = &self.picture.members.voters;
+        let voters = &self.input.members.voters;
         if voters.len() <= self.wanted_voters().max(1) {
             return None;
         }
-        let others = voters.iter().copied().filter(|host| *host != self.picture.leader);
-        let least_use = others.max_by_key(|host| (!self.picture.active.contains(host), *host))?;
+        let others = voters.iter().copied().filter(|host| *host != self.input.leader);
+        let least_use = others.max_by_key(|host| (!self.input.active.contains(host), *host))?;
         Some(Step::Change(Change::Demote(least_use)))
     }
 
     /// From an odd number of votes, only two more are an improvement. So the first one is given
     /// only if a second can follow.
     fn promote(&self) -> Option<Step> {
-        let voters = self.picture.members.voters.len();
+        let voters = self.input.members.voters.len();
         let candidates = self.candidates();
         let needed = if voters.is_multiple_of(2) { 1 } else { 2 };
         let host = candidates.first().filter(|_| needed <= candidates.len())?;
@@ -271,7 +271,7 @@ impl Planner<'_> {
 
     /// Learners that may get a vote now.
     fn candidates(&self) -> Vec<HostId> {
-        let Picture { members, caught_up, active, .. } = self.picture;
+        let PlannerInput { members, caught_up, active, .. } = self.input;
         let ready = |host: &HostId| self.may_vote(*host) && caught_up.contains(host) && active.contains(host);
         members.learners.iter().copied().filter(ready).collect()
     }

@@ -365,7 +365,7 @@ impl World {
         self.hosts.iter().filter(|(id, _)| !self.members.contains(id)).all(|(_, host)| {
             let Some(node) = host.node() else { return true };
             let hears = host.peers().any(|peer| self.members.contains(&peer));
-            !hears || node.picture(host.now(self.now)).is_removed
+            !hears || node.overview(host.now(self.now)).is_removed
         })
     }
 }

@@ -4,34 +4,34 @@ use std::net::SocketAddr;
 
 use api::ports::{ClusterView, HostView, Role};
 use log_format::ids::HostId;
-use node::{ClusterPicture, HostPicture};
+use node::{ClusterOverview, HostOverview};
 use projections::read::ReadModels;
 
 use super::identity::Addresses;
 
 /// The cluster's state; `trusted` are the key hashes of this host's trusted authorities.
 pub(crate) fn cluster_view(
-    picture: &ClusterPicture,
+    overview: &ClusterOverview,
     views: &ReadModels,
     addresses: &Addresses,
     trusted: Vec<[u8; 32]>,
 ) -> ClusterView {
-    let own = picture.hosts.iter().find(|host| host.host == picture.host);
+    let own = overview.hosts.iter().find(|host| host.host == overview.host);
     let provisional = own.map_or(0, |own| own.status.firewall.provisional);
     ClusterView {
         is_from_log: false,
-        cluster: picture.cluster,
-        this: picture.host,
-        leader: picture.leader,
-        term: picture.term,
-        commit: picture.commit,
-        applied: picture.applied,
-        staleness: picture.staleness,
-        is_removed: picture.is_removed,
+        cluster: overview.cluster,
+        this: overview.host,
+        leader: overview.leader,
+        term: overview.term,
+        commit: overview.commit,
+        applied: overview.applied,
+        staleness: overview.staleness,
+        is_removed: overview.is_removed,
         authorities: trusted,
-        voters: picture.voters.clone(),
+        voters: overview.voters.clone(),
         provisional_blocks: u32::try_from(provisional).unwrap_or(u32::MAX),
-        hosts: picture.hosts.iter().map(|host| host_view(host, views, addresses)).collect(),
+        hosts: overview.hosts.iter().map(|host| host_view(host, views, addresses)).collect(),
     }
 }
 
@@ -42,22 +42,22 @@ fn name_and_address(host: HostId, views: &ReadModels, addresses: &Addresses) -> 
     (name.unwrap_or_else(|| host.to_string()), addresses.of(host, row.and_then(|row| row.peer)))
 }
 
-fn host_view(picture: &HostPicture, views: &ReadModels, addresses: &Addresses) -> HostView {
-    let (name, address) = name_and_address(picture.host, views, addresses);
-    let row = views.hosts.get(picture.host);
-    let has_reported = !picture.status.version.is_empty();
+fn host_view(overview: &HostOverview, views: &ReadModels, addresses: &Addresses) -> HostView {
+    let (name, address) = name_and_address(overview.host, views, addresses);
+    let row = views.hosts.get(overview.host);
+    let has_reported = !overview.status.version.is_empty();
     HostView {
-        id: picture.host,
+        id: overview.host,
         name,
         address,
-        role: picture.role.map_or(Role::Unknown, role),
-        presence: picture.presence,
-        last_heard: picture.last_heard,
-        unknown_since: picture.unknown_since,
-        applied: has_reported.then_some(picture.applied),
-        commit: has_reported.then_some(picture.commit),
-        status: has_reported.then(|| picture.status.clone()),
-        clock_offset_ms: has_reported.then_some(picture.clock_offset_ms),
+        role: overview.role.map_or(Role::Unknown, role),
+        presence: overview.presence,
+        last_heard: overview.last_heard,
+        unknown_since: overview.unknown_since,
+        applied: has_reported.then_some(overview.applied),
+        commit: has_reported.then_some(overview.commit),
+        status: has_reported.then(|| overview.status.clone()),
+        clock_offset_ms: has_reported.then_some(overview.clock_offset_ms),
         tests: row.map(|row| row.tests.clone()).unwrap_or_default(),
         exclusion: row.and_then(|row| row.exclusion.clone()),
     }

@@ -186,8 +186,8 @@ impl Driver {
             Output::Firewall { changes, upto } => self.outlets.actuator.change(changes, upto),
             Output::LiftProvisional { source } => self.outlets.actuator.lift(source),
             Output::Plan { plan, upto } => self.outlets.actuator.plan(plan, upto),
-            Output::Cluster(picture) => {
-                *shared.cluster.write().unwrap_or_else(PoisonError::into_inner) = Some(picture);
+            Output::Cluster(overview) => {
+                *shared.cluster.write().unwrap_or_else(PoisonError::into_inner) = Some(overview);
             }
             Output::StateHash { ticket, index, hash } => {
                 SharedState::deliver(&shared.hashes, ticket, (index, hash))

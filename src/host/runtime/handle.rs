@@ -16,7 +16,7 @@ use log_format::event::{EnforcementMode, LEVEL};
 use log_format::history::History;
 use log_format::ids::{CommandId, HostId, LogIndex, Term};
 use log_format::wal::{EntryKind, WalIdentity, WalReader};
-use node::{ClusterPicture, Input, Outcome};
+use node::{ClusterOverview, Input, Outcome};
 use projections::decide::{Caller, CommandBody, HostState, Refusal};
 use projections::read::{PanicOpened, ReadModels};
 
@@ -49,9 +49,9 @@ pub(crate) struct HostHandle {
 impl HostHandle {
     /// The order at this host's own console to drop nothing.
     pub(crate) fn opened(&self) -> Option<PanicOpened> {
-        let picture = self.picture();
+        let overview = self.overview();
         let switch =
-            picture.as_ref()?.panic_open.as_ref().filter(|switch| switch.mode == EnforcementMode::Watch)?;
+            overview.as_ref()?.panic_open.as_ref().filter(|switch| switch.mode == EnforcementMode::Watch)?;
         Some(PanicOpened { since: switch.open_since(), by: switch.by.clone(), note: switch.note.clone() })
     }
 
@@ -61,13 +61,13 @@ impl HostHandle {
     }
 
     /// The cluster as this host saw it last; `None` before the first tick.
-    pub(crate) fn picture(&self) -> RwLockReadGuard<'_, Option<ClusterPicture>> {
+    pub(crate) fn overview(&self) -> RwLockReadGuard<'_, Option<ClusterOverview>> {
         self.state.cluster.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The host that leads, as far as this one knows.
     pub(crate) fn leader(&self) -> Option<HostId> {
-        self.picture().as_ref().and_then(|picture| picture.leader)
+        self.overview().as_ref().and_then(|overview| overview.leader)
     }
 
     /// Whether this host leads.
@@ -78,11 +78,11 @@ impl HostHandle {
     /// The cluster's state for people and webhooks.
     pub(crate) fn cluster(&self) -> ClusterView {
         // A copy, since the driver must not wait for the lock of the read models.
-        let picture = self.picture().clone();
-        match picture {
-            Some(picture) => {
+        let overview = self.overview().clone();
+        match overview {
+            Some(overview) => {
                 let trusted = self.state.certificates.borrow().trusted.clone();
-                cluster_view(&picture, &self.views(), &self.addresses, trusted)
+                cluster_view(&overview, &self.views(), &self.addresses, trusted)
             }
             None => ClusterView {
                 is_from_log: false,
@@ -116,7 +116,7 @@ impl HostHandle {
         body: CommandBody,
     ) -> Result<Accepted, SubmitError> {
         // A removed host never gets an outcome, and an unknown outcome would mislead.
-        if self.picture().as_ref().is_some_and(|picture| picture.is_removed) {
+        if self.overview().as_ref().is_some_and(|overview| overview.is_removed) {
             return Err(SubmitError::NoLeader { hint: None });
         }
         let (ticket, outcome) = self.state.expect_reply();
@@ -135,8 +135,8 @@ impl HostHandle {
 
     /// A leader of an older version calls a command malformed if it does not know its kind.
     fn explained(&self, refusal: Refusal) -> Refusal {
-        let older = self.picture().as_ref().filter(|_| refusal.code == "malformed").and_then(|picture| {
-            let leader = picture.hosts.iter().find(|host| Some(host.host) == picture.leader)?;
+        let older = self.overview().as_ref().filter(|_| refusal.code == "malformed").and_then(|overview| {
+            let leader = overview.hosts.iter().find(|host| Some(host.host) == overview.leader)?;
             (leader.status.level < LEVEL).then_some(leader.host)
         });
         older.map_or(refusal, |host| Refusal {

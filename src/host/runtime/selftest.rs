@@ -29,7 +29,7 @@ use config::{Config, SelfTestConfig};
 use consensus::rt::bulk::BulkClient;
 use log_format::event::{PortRange, ProtectionTested, TestOutcome, Text};
 use log_format::ids::{CommandId, HostId};
-use node::HostPicture;
+use node::HostOverview;
 use node::wire::{
     MAX_ASKED, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
     encode_report,
@@ -170,9 +170,9 @@ impl SelfTest {
                           `palisade cluster token add` lets another join";
             return Err(refused("selftest_alone", detail));
         }
-        let picture = self.host.picture();
-        let is_active = |host: &&HostPicture| host.presence == Presence::Active;
-        let active = picture.iter().flat_map(|picture| &picture.hosts).filter(is_active);
+        let overview = self.host.overview();
+        let is_active = |host: &&HostOverview| host.presence == Presence::Active;
+        let active = overview.iter().flat_map(|overview| &overview.hosts).filter(is_active);
         let testers: Vec<_> =
             active.filter_map(|host| Some((host.host, *members.get(&host.host)?))).collect();
         if testers.is_empty() {

@@ -10,7 +10,7 @@ use api::ports::{NamedBy, TaskView};
 use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
-use node::{ClusterPicture, Members, Node, Outcome, Trust};
+use node::{ClusterOverview, Members, Node, Outcome, Trust};
 use projections::feeds::Named;
 use projections::host_status::Danger;
 use projections::projection::Progress;
@@ -36,7 +36,7 @@ pub(crate) struct SharedState {
     /// This host's authority and those that it trusts.
     pub(crate) certificates: watch::Sender<Certificates>,
     /// The cluster as last seen; `None` before the first tick.
-    pub(crate) cluster: RwLock<Option<ClusterPicture>>,
+    pub(crate) cluster: RwLock<Option<ClusterOverview>>,
     /// Networks that this host never drops, whatever the log says.
     pub(crate) spared: RwLock<ExemptNetworks>,
     /// The valid feeds whose files are here.

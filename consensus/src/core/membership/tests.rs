@@ -29,9 +29,9 @@ fn run(desired: &Desired, start: ConfState, leader: u64, asleep: &[u64]) -> (Con
         let others = members.learners.iter().copied().filter(|host| *host != leader);
         let caught_up: BTreeSet<_> = others.filter(awake).collect();
         let heirs: Vec<_> = members.voters.iter().copied().filter(awake).collect();
-        let picture =
-            Picture { leader, members: &members, caught_up: &caught_up, active: &active, heirs: &heirs };
-        let Some(step) = next_step(desired, &picture) else { return (members, leader, steps) };
+        let input =
+            PlannerInput { leader, members: &members, caught_up: &caught_up, active: &active, heirs: &heirs };
+        let Some(step) = next_step(desired, &input) else { return (members, leader, steps) };
         assert!(steps.len() < 50, "no end: {steps:?}");
         match step {
             Step::Transfer { to } => leader = to,
@@ -128,14 +128,14 @@ fn a_removed_leader_hands_over_only_to_a_capable_voter() {
     let active = hosts(&[1, 2, 3, 4]);
     let step = |heirs: &[u64]| {
         let heirs: Vec<_> = hosts(heirs);
-        let picture = Picture {
+        let input = PlannerInput {
             leader: host(1),
             members: &members,
             caught_up: &caught_up,
             active: &active,
             heirs: &heirs,
         };
-        next_step(&desired(&[2, 3, 4], &[]), &picture)
+        next_step(&desired(&[2, 3, 4], &[]), &input)
     };
     assert_eq!(step(&[3]), Some(Step::Transfer { to: host(3) }));
     assert_eq!(step(&[3, 2]), Some(Step::Transfer { to: host(3) }));
@@ -160,9 +160,9 @@ fn a_needed_vote_is_not_taken_away() {
     let (members, active) = (members(&[1, 2, 3], &[4]), hosts(&[1, 2, 3, 4]));
     let step = |active: &BTreeSet<HostId>, heirs: &[u64], caught_up: &[u64]| {
         let (heirs, caught_up) = (hosts::<Vec<_>>(heirs), hosts(caught_up));
-        let picture =
-            Picture { leader: host(3), members: &members, caught_up: &caught_up, active, heirs: &heirs };
-        next_step(&desired(&[2, 3, 4], &[]), &picture)
+        let input =
+            PlannerInput { leader: host(3), members: &members, caught_up: &caught_up, active, heirs: &heirs };
+        next_step(&desired(&[2, 3, 4], &[]), &input)
     };
     assert_eq!(step(&active, &[1, 2], &[]), Some(Step::Change(Change::Remove(host(1)))));
     // Host 2 has just fallen silent and may return soon.
@@ -203,9 +203,9 @@ fn a_lone_candidate_does_not_make_an_even_number_of_votes() {
 fn only_learners_that_have_caught_up_get_a_vote() {
     let (members, none) = (members(&[1, 2], &[3]), BTreeSet::new());
     let active = hosts(&[1, 2, 3]);
-    let picture =
-        Picture { leader: host(1), members: &members, caught_up: &none, active: &active, heirs: &[] };
-    assert_eq!(next_step(&desired(&[1, 2, 3], &[]), &picture), None);
+    let input =
+        PlannerInput { leader: host(1), members: &members, caught_up: &none, active: &active, heirs: &[] };
+    assert_eq!(next_step(&desired(&[1, 2, 3], &[]), &input), None);
 }
 
 #[test]

@@ -56,7 +56,7 @@ impl AloneTask {
         if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
             return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
         }
-        let is_removed = self.engines.host.picture().as_ref().is_some_and(|picture| picture.is_removed);
+        let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
         let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
         let known = |own: &Startable| self.sent.as_ref()?.1.get(&own.fence.vps);
         let all = Some(wanted.iter().map(|own| own.fence.vps).collect());

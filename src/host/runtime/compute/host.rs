@@ -225,7 +225,7 @@ impl EngineHost {
     /// fewer. There, the failure of another host ends the majority, which must not stop this host's
     /// servers.
     pub(super) fn wanted_lease_seconds(&self) -> u32 {
-        let is_fragile = self.host.picture().as_ref().is_some_and(|picture| picture.voters.len() <= 2);
+        let is_fragile = self.host.overview().as_ref().is_some_and(|overview| overview.voters.len() <= 2);
         if is_fragile { 0 } else { self.lease_seconds }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::Absence;
-use node::HostPicture;
+use node::HostOverview;
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
@@ -110,12 +110,12 @@ impl EngineHost {
     /// entry frees their servers from leases. Hosts that stop at the same time get their turn, too.
     async fn await_other_hosts(&self) {
         let (this, known) = (self.local_host_id(), *self.host.state.applied.borrow());
-        let is_behind = |other: &HostPicture| {
+        let is_behind = |other: &HostOverview| {
             other.host != this && other.unknown_since.is_none() && other.applied < known
         };
         loop {
             sleep(LINGER.1).await;
-            if self.host.picture().as_ref().is_none_or(|picture| !picture.hosts.iter().any(is_behind)) {
+            if self.host.overview().as_ref().is_none_or(|overview| !overview.hosts.iter().any(is_behind)) {
                 return;
             }
         }

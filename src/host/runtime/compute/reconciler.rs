@@ -94,7 +94,7 @@ impl BackgroundTask for ReconcilerTask {
     async fn run_once(&mut self) -> TaskOutcome {
         self.applied.mark_unchanged();
         self.results.mark_unchanged();
-        let is_removed = self.engines.host.picture().as_ref().is_some_and(|picture| picture.is_removed);
+        let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
         let (effects, rest) = self.engines.reconcile(|reconciler, at, effects| {
             if is_removed {
                 reconciler.removed();

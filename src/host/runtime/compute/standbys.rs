@@ -17,8 +17,8 @@ const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);
 impl EngineHost {
     /// The other hosts whose last ping is younger than this, and the rest.
     pub(super) fn hosts_heard_within(&self, limit: Duration) -> (Vec<HostId>, Vec<HostId>) {
-        let picture = self.host.picture();
-        let others = picture.iter().flat_map(|own| &own.hosts).filter(|own| own.host != self.local_host_id());
+        let overview = self.host.overview();
+        let others = overview.iter().flat_map(|own| &own.hosts).filter(|own| own.host != self.local_host_id());
         let (heard, rest): (Vec<_>, Vec<_>) =
             others.partition(|own| own.last_heard.is_some_and(|age| age < limit));
         [heard, rest].map(|all| all.into_iter().map(|own| own.host).collect()).into()

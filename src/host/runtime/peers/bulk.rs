@@ -99,9 +99,9 @@ impl BulkSource for Source {
         if request != WANTS_CA_KEY {
             return Err("this version does not know the request".to_owned());
         }
-        let picture = self.host.picture().clone();
-        let picture = picture.ok_or("this host has just started")?;
-        if !picture.voters.contains(&from) {
+        let overview = self.host.overview().clone();
+        let overview = overview.ok_or("this host has just started")?;
+        if !overview.voters.contains(&from) {
             return Err("only hosts with a vote get the key".to_owned());
         }
         if self.host.views().hosts.is_witness(from) {

@@ -8,7 +8,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use config::provision;
 use log_format::ids::HostId;
-use node::{ClusterPicture, Trust};
+use node::{ClusterOverview, Trust};
 
 use super::authority::{KeyFile, newest};
 use super::bulk::WANTS_CA_KEY;
@@ -32,9 +32,9 @@ impl BackgroundTask for CaKeyTask {
         if self.ca_key.is_current(&trust) || self.host.views().hosts.is_witness(self.host.identity.host) {
             return TaskOutcome::ok(next);
         }
-        let picture = self.host.picture().clone();
+        let overview = self.host.overview().clone();
         let mut problem = None;
-        for host in picture.as_ref().map(hosts_to_ask).unwrap_or_default() {
+        for host in overview.as_ref().map(hosts_to_ask).unwrap_or_default() {
             match self.fetch(host, &trust).await {
                 Ok(()) => return TaskOutcome::ok(next),
                 Err(error) => {
@@ -64,12 +64,12 @@ impl CaKeyTask {
 
 /// The hosts to ask: the leader first, then all others. A former voter may have the key while this
 /// host leads alone.
-fn hosts_to_ask(picture: &ClusterPicture) -> Vec<HostId> {
-    if !picture.voters.contains(&picture.host) {
+fn hosts_to_ask(overview: &ClusterOverview) -> Vec<HostId> {
+    if !overview.voters.contains(&overview.host) {
         return Vec::new();
     }
-    let mut hosts: Vec<HostId> = picture.hosts.iter().map(|host| host.host).collect();
-    hosts.retain(|host| *host != picture.host);
-    hosts.sort_by_key(|host| Some(*host) != picture.leader);
+    let mut hosts: Vec<HostId> = overview.hosts.iter().map(|host| host.host).collect();
+    hosts.retain(|host| *host != overview.host);
+    hosts.sort_by_key(|host| Some(*host) != overview.leader);
     hosts
 }

@@ -188,12 +188,12 @@ impl CertificateTask {
     /// Whether the leader has renewed its own certificate under that authority; the leader itself
     /// goes first.
     fn does_the_leader_sign_with(&self, newest: Option<[u8; 32]>) -> bool {
-        let picture = self.host.picture().clone();
-        let Some(picture) = picture else { return false };
-        if picture.leader == Some(picture.host) {
+        let overview = self.host.overview().clone();
+        let Some(overview) = overview else { return false };
+        if overview.leader == Some(overview.host) {
             return self.ca_key.hash() == newest;
         }
-        let leader = picture.hosts.iter().find(|host| picture.leader == Some(host.host));
+        let leader = overview.hosts.iter().find(|host| overview.leader == Some(host.host));
         leader.is_some_and(|leader| leader.status.authority == newest)
     }
 

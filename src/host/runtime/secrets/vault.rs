@@ -173,7 +173,7 @@ impl Vault {
 
     async fn for_caller<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> Result<T, SecretError> {
         let done = async {
-            ensure!(self.host.picture().is_some(), "this host has just started; try again");
+            ensure!(self.host.overview().is_some(), "this host has just started; try again");
             ensure!(self.is_keeper(), NOT_HERE);
             timeout(PATIENCE, work).await.ok().context("the other hosts did not answer in time; try again")?
         };
@@ -239,7 +239,7 @@ impl Vault {
     }
 
     fn voters(&self) -> BTreeSet<HostId> {
-        self.host.picture().iter().flat_map(|picture| &picture.voters).copied().collect()
+        self.host.overview().iter().flat_map(|overview| &overview.voters).copied().collect()
     }
 
     fn store(&self) -> MutexGuard<'_, KeyStore> {

@@ -80,7 +80,7 @@ impl BackgroundTask for FeedDownloadTask {
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let term = self.host.picture().as_ref().map(|picture| picture.term);
+        let term = self.host.overview().as_ref().map(|overview| overview.term);
         let office = self.office.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
         self.office = Some(office);
         let feeds: BTreeMap<Text, Feed> =
