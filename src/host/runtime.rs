@@ -213,22 +213,22 @@ impl Host {
     }
 
     /// Another host that could lead, if this one does.
-    fn heir(&self) -> Option<HostId> {
+    fn successor(&self) -> Option<HostId> {
         let overview = self.handle.overview().clone().filter(|overview| overview.leader == Some(overview.host))?;
         let views = self.handle.views();
-        let is_heir = |host: &&HostOverview| host.host != overview.host && host.role == Some(Role::Follower);
-        overview.hosts.iter().filter(is_heir).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
+        let is_successor = |host: &&HostOverview| host.host != overview.host && host.role == Some(Role::Follower);
+        overview.hosts.iter().filter(is_successor).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
     }
 
     /// Hands leadership to a host that answers, so that a planned stop costs the others no
     /// election.
     async fn hand_over(&self) {
-        let Some(to) = self.heir() else { return };
+        let Some(to) = self.successor() else { return };
         let _ = self.handle.inbox.offer(Input::Transfer { to }); // Otherwise the others elect a leader, which takes longer.
         let mut look = tokio::time::interval(HAND_OVER_LOOK);
         for _ in 0..HAND_OVER_LOOKS {
             look.tick().await;
-            if self.heir().is_none() {
+            if self.successor().is_none() {
                 return;
             }
         }

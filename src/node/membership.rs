@@ -49,7 +49,7 @@ pub struct Trust {
 pub(super) struct Membership {
     catch_up: CatchUp,
     /// The host to which this leader, which has to go, last tried to hand over.
-    last_heir: Option<HostId>,
+    last_successor: Option<HostId>,
     told: Members,
     /// [`projections::decide::Model::authority_changes`] at the last [`Output::Trust`].
     reported_authorities: usize,
@@ -170,8 +170,8 @@ impl Node {
         let status = self.core.status();
         self.membership.catch_up.tick(&status.learners, &status.progress, status.commit);
         let members = log_format::wal::ConfState::new(status.voters, status.learners);
-        let heirs = self.heirs(&status.answering, now);
-        if let Some(to) = self.heir_with_room(&heirs).or_else(|| self.heir_of_witness(&heirs)) {
+        let successors = self.successors(&status.answering, now);
+        if let Some(to) = self.successor_with_room(&successors).or_else(|| self.successor_of_witness(&successors)) {
             return self.leave_to(to, now, outputs);
         }
         let input = PlannerInput {
@@ -179,7 +179,7 @@ impl Node {
             members: &members,
             caught_up: &self.membership.catch_up.caught_up(),
             active: &self.active_hosts(),
-            heirs: &heirs,
+            successors: &successors,
         };
         match next_step(&self.desired(&members), &input) {
             None | Some(Step::Wait) => {}
@@ -201,35 +201,35 @@ impl Node {
 
     fn leave_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) {
         if self.go_to(to, now, outputs) {
-            self.membership.last_heir = Some(to);
+            self.membership.last_successor = Some(to);
         }
     }
 
     /// A leader whose disk is nearly full refuses commands and observations of all hosts: another
     /// host with room should lead.
-    fn heir_with_room(&self, heirs: &[HostId]) -> Option<HostId> {
+    fn successor_with_room(&self, successors: &[HostId]) -> Option<HostId> {
         let is_low = self.peers.disk() == DiskState::Low;
-        heirs.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
+        successors.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
     }
 
     /// A witness cannot sign certificates and may be far away, so it leads only while no other host
     /// can. One whose disk is nearly full would hand the leadership back.
-    fn heir_of_witness(&self, heirs: &[HostId]) -> Option<HostId> {
+    fn successor_of_witness(&self, successors: &[HostId]) -> Option<HostId> {
         let is_fit = |host: &HostId| {
             self.model.host_state(*host) != Some(HostState::Removed)
                 && self.peers.disk_of(*host) != Some(DiskState::Low)
         };
-        heirs.iter().copied().find(is_fit).filter(|_| self.model.is_witness(self.identity.host))
+        successors.iter().copied().find(is_fit).filter(|_| self.model.is_witness(self.identity.host))
     }
 
     /// Voters that could lead within moments. The host that was tried last comes last, except for a
     /// witness.
-    fn heirs(&self, answering: &[HostId], now: Now) -> Vec<HostId> {
+    fn successors(&self, answering: &[HostId], now: Now) -> Vec<HostId> {
         let can_lead = |host: &HostId| self.can_take_over(*host, now).is_ok();
-        let mut heirs: Vec<_> = answering.iter().copied().filter(can_lead).collect();
-        let was_tried = |host: HostId| Some(host) <= self.membership.last_heir;
-        heirs.sort_by_key(|host| (self.model.is_witness(*host), was_tried(*host), *host));
-        heirs
+        let mut successors: Vec<_> = answering.iter().copied().filter(can_lead).collect();
+        let was_tried = |host: HostId| Some(host) <= self.membership.last_successor;
+        successors.sort_by_key(|host| (self.model.is_witness(*host), was_tried(*host), *host));
+        successors
     }
 
     fn desired(&self, members: &log_format::wal::ConfState) -> Desired {

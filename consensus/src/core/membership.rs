@@ -103,7 +103,7 @@ pub struct PlannerInput<'a> {
     pub active: &'a BTreeSet<HostId>,
     /// Voters other than the leader that respond at this moment and could lead soon, the best one
     /// first. A host that has just fallen silent still counts as active, but is not among them.
-    pub heirs: &'a [HostId],
+    pub successors: &'a [HostId],
 }
 
 /// The next step.
@@ -190,7 +190,7 @@ impl Planner<'_> {
         }
         let voters = &self.input.members.voters;
         let mut unwanted: Vec<_> = voters.iter().copied().filter(|host| !self.may_vote(*host)).collect();
-        unwanted.sort_by_key(|host| (*host == self.input.leader, self.input.heirs.contains(host), *host));
+        unwanted.sort_by_key(|host| (*host == self.input.leader, self.input.successors.contains(host), *host));
         let first = *unwanted.first()?;
         if first == self.input.leader {
             return self.hand_over();
@@ -207,9 +207,9 @@ impl Planner<'_> {
     /// Whether a majority of these hosts responds. Otherwise they could decide nothing as the only
     /// voters.
     fn can_decide(&self, voters: &[HostId]) -> bool {
-        let PlannerInput { leader, heirs, .. } = self.input;
+        let PlannerInput { leader, successors, .. } = self.input;
         let candidates = self.candidates();
-        let is_well = |host: &&HostId| *host == leader || heirs.contains(host) || candidates.contains(host);
+        let is_well = |host: &&HostId| *host == leader || successors.contains(host) || candidates.contains(host);
         voters.len() < 2 * voters.iter().filter(is_well).count()
     }
 
@@ -237,9 +237,9 @@ impl Planner<'_> {
     /// The leader must go. Transfers leadership to a remaining voter that can lead. If there is
     /// none, another host must become a voter.
     fn hand_over(&self) -> Option<Step> {
-        let PlannerInput { members, active, heirs, .. } = self.input;
+        let PlannerInput { members, active, successors, .. } = self.input;
         let stays = |host: &&HostId| self.may_vote(**host) && members.voters.contains(host);
-        if let Some(to) = heirs.iter().find(stays) {
+        if let Some(to) = successors.iter().find(stays) {
             return Some(Step::Transfer { to: *to });
         }
         if members.voters.iter().filter(stays).any(|host| active.contains(host)) {

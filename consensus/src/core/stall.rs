@@ -15,7 +15,7 @@ pub(super) struct Stall {
     written: u64,
     ticks: usize,
     /// The last host that was asked to lead.
-    heir: Option<u64>,
+    successor: Option<u64>,
 }
 
 impl Core {
@@ -30,16 +30,16 @@ impl Core {
         if self.stall.ticks < self.stall_ticks || self.node.raft.lead_transferee.is_some() {
             return;
         }
-        let Some(heir) = self.heir() else { return };
-        tracing::warn!(host = %self.host, heir = %HostId::new(heir), ticks = self.stall.ticks,
+        let Some(successor) = self.successor() else { return };
+        tracing::warn!(host = %self.host, heir = %HostId::new(successor), ticks = self.stall.ticks,
             "this leader's disk hangs; handing leadership to a host that writes. Check the disk");
-        (self.stall.ticks, self.stall.heir) = (0, Some(heir));
-        self.node.transfer_leader(heir);
+        (self.stall.ticks, self.stall.successor) = (0, Some(successor));
+        self.node.transfer_leader(successor);
     }
 
     /// A responding voter that has written most of what is not durable here, provided that a
     /// majority has. The last host that was asked and does not lead comes last.
-    fn heir(&self) -> Option<u64> {
+    fn successor(&self) -> Option<u64> {
         let log = &self.node.raft.raft_log;
         let (written, is_stuck) = (log.persisted, log.persisted < log.committed);
         let voters = self.node.raft.prs().conf().to_conf_state().voters;
@@ -51,7 +51,7 @@ impl Core {
                 && written < progress.matched
         });
         let best = progress.max_by_key(|(id, progress)| {
-            (Some(**id) != self.stall.heir, progress.matched, std::cmp::Reverse(**id))
+            (Some(**id) != self.stall.successor, progress.matched, std::cmp::Reverse(**id))
         });
         best.map(|(id, _)| *id)
     }

@@ -94,7 +94,7 @@ impl Failures {
             || now.saturating_sub(replaced_closed_at) < HOUR
             || 0 < self.returns.used(now);
         let Self { second, second_account, returns, .. } = self;
-        let heir = Self {
+        let successor = Self {
             second,
             second_account,
             is_inherited: true,
@@ -102,7 +102,7 @@ impl Failures {
             returns,
             ..Self::default()
         };
-        is_recent.then(|| Box::new(heir))
+        is_recent.then(|| Box::new(successor))
     }
 }
 

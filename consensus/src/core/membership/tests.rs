@@ -28,9 +28,9 @@ fn run(desired: &Desired, start: ConfState, leader: u64, asleep: &[u64]) -> (Con
         // There is no progress for the leader itself.
         let others = members.learners.iter().copied().filter(|host| *host != leader);
         let caught_up: BTreeSet<_> = others.filter(awake).collect();
-        let heirs: Vec<_> = members.voters.iter().copied().filter(awake).collect();
+        let successors: Vec<_> = members.voters.iter().copied().filter(awake).collect();
         let input =
-            PlannerInput { leader, members: &members, caught_up: &caught_up, active: &active, heirs: &heirs };
+            PlannerInput { leader, members: &members, caught_up: &caught_up, active: &active, successors: &successors };
         let Some(step) = next_step(desired, &input) else { return (members, leader, steps) };
         assert!(steps.len() < 50, "no end: {steps:?}");
         match step {
@@ -126,14 +126,14 @@ fn a_removed_leader_hands_over_only_to_a_capable_voter() {
     let (members, caught_up) = (members(&[1, 2, 3], &[4]), hosts(&[4]));
     // Host 2 has just fallen silent and still counts as active.
     let active = hosts(&[1, 2, 3, 4]);
-    let step = |heirs: &[u64]| {
-        let heirs: Vec<_> = hosts(heirs);
+    let step = |successors: &[u64]| {
+        let successors: Vec<_> = hosts(successors);
         let input = PlannerInput {
             leader: host(1),
             members: &members,
             caught_up: &caught_up,
             active: &active,
-            heirs: &heirs,
+            successors: &successors,
         };
         next_step(&desired(&[2, 3, 4], &[]), &input)
     };
@@ -158,10 +158,10 @@ fn a_leader_without_a_vote_hands_over_to_a_voter() {
 #[test]
 fn a_needed_vote_is_not_taken_away() {
     let (members, active) = (members(&[1, 2, 3], &[4]), hosts(&[1, 2, 3, 4]));
-    let step = |active: &BTreeSet<HostId>, heirs: &[u64], caught_up: &[u64]| {
-        let (heirs, caught_up) = (hosts::<Vec<_>>(heirs), hosts(caught_up));
+    let step = |active: &BTreeSet<HostId>, successors: &[u64], caught_up: &[u64]| {
+        let (successors, caught_up) = (hosts::<Vec<_>>(successors), hosts(caught_up));
         let input =
-            PlannerInput { leader: host(3), members: &members, caught_up: &caught_up, active, heirs: &heirs };
+            PlannerInput { leader: host(3), members: &members, caught_up: &caught_up, active, successors: &successors };
         next_step(&desired(&[2, 3, 4], &[]), &input)
     };
     assert_eq!(step(&active, &[1, 2], &[]), Some(Step::Change(Change::Remove(host(1)))));
@@ -204,7 +204,7 @@ fn only_learners_that_have_caught_up_get_a_vote() {
     let (members, none) = (members(&[1, 2], &[3]), BTreeSet::new());
     let active = hosts(&[1, 2, 3]);
     let input =
-        PlannerInput { leader: host(1), members: &members, caught_up: &none, active: &active, heirs: &[] };
+        PlannerInput { leader: host(1), members: &members, caught_up: &none, active: &active, successors: &[] };
     assert_eq!(next_step(&desired(&[1, 2, 3], &[]), &input), None);
 }
 
