@@ -213,7 +213,7 @@ pub type Answer<'a> = Pin<Box<dyn Future<Output = Certified> + Send + 'a>>;
 
 /// Issues certificates, or knows the host that does. Strangers can call it, so a refusal must be
 /// cheap.
-pub trait JoinDesk: Send + Sync + 'static {
+pub trait JoinHandler: Send + Sync + 'static {
     /// Handles a joining host with a token.
     fn join(&self, request: JoinRequest) -> Answer<'_>;
 

@@ -24,7 +24,7 @@ use tokio_rustls::{StartHandshake, TlsConnector};
 use super::bulk::{RawStream, Serving};
 use super::tls::{key_hash, no_tls12, signature_checks, without_memory};
 
-/// Leads only to the [`PairingDesk`].
+/// Leads only to the [`PairingHandler`].
 pub(super) const PAIRING_ALPN: &[u8] = b"palisade-site";
 /// What follows the pairing's id in the server name.
 const NAME_SUFFIX: &str = ".invalid";
@@ -59,7 +59,7 @@ pub struct Visitor {
 }
 
 /// Serves other clusters.
-pub trait PairingDesk: Send + Sync + 'static {
+pub trait PairingHandler: Send + Sync + 'static {
     /// This cluster's key for a pairing; `None`: there is no such pairing.
     fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
 
@@ -95,14 +95,14 @@ pub async fn connect(
 
 /// Finishes the handshake of a client that has asked for [`PAIRING_ALPN`].
 pub(super) async fn accept(
-    desk: &dyn PairingDesk,
+    handler: &dyn PairingHandler,
     start: StartHandshake<TcpStream>,
 ) -> io::Result<(Visitor, RawStream)> {
     let unknown = || io::Error::other("the client names no pairing of this cluster");
     let pairing =
         start.client_hello().server_name().and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
     let pairing = pairing.ok_or_else(unknown)?;
-    let (chain, key) = desk.key(pairing).await.ok_or_else(unknown)?.parts();
+    let (chain, key) = handler.key(pairing).await.ok_or_else(unknown)?.parts();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(io::Error::other)?

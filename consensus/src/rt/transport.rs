@@ -34,7 +34,7 @@ use self::paths::Listeners;
 pub use self::paths::{Further, MAX_FURTHER, Paths, is_routable};
 use self::places::{Origin, Places};
 use super::bulk::BulkSource;
-use super::join::JoinDesk;
+use super::join::JoinHandler;
 pub use super::message::{Instance, PeerMessage, TwinSign};
 use super::tls::{PeerTls, TlsSetup, TlsSetupError};
 
@@ -84,11 +84,11 @@ pub struct Services {
     /// Provides old entries and chapters.
     pub bulk: Option<Arc<dyn BulkSource>>,
     /// Issues certificates.
-    pub desk: Option<Arc<dyn JoinDesk>>,
+    pub join_handler: Option<Arc<dyn JoinHandler>>,
     /// Receives datagrams on the UDP port with the same number.
     pub datagrams: Option<Arc<dyn TakeDatagrams>>,
     /// Serves paired clusters.
-    pub pairings: Option<Arc<dyn super::pairing::PairingDesk>>,
+    pub pairings: Option<Arc<dyn super::pairing::PairingHandler>>,
     /// Further addresses of this host and the others.
     pub paths: Arc<Paths>,
 }
@@ -360,7 +360,7 @@ impl Shared {
 
     /// Whether this host knows that the other one was removed.
     fn was_removed(&self, host: HostId) -> bool {
-        self.services.desk.as_ref().is_some_and(|desk| desk.was_removed(host))
+        self.services.join_handler.as_ref().is_some_and(|handler| handler.was_removed(host))
     }
 
     /// Whether the other host is a known member.
@@ -381,7 +381,7 @@ impl Shared {
     }
 
     fn is_among(&self, peers: &Peers, host: HostId) -> bool {
-        let may_be_new = || self.services.desk.as_ref().is_some_and(|desk| desk.may_be_new(host));
+        let may_be_new = || self.services.join_handler.as_ref().is_some_and(|handler| handler.may_be_new(host));
         peers.contains_key(&host) || may_be_new()
     }
 

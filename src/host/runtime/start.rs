@@ -317,7 +317,7 @@ impl Startup<'_> {
             build: env!("CARGO_PKG_VERSION").to_owned(),
             services: Services {
                 bulk: Some(Arc::new(source)),
-                desk: Some(Arc::new(Desk {
+                join_handler: Some(Arc::new(Desk {
                     enrolment: Arc::clone(&services.enrolment),
                     stopgap: Stopgap { host: host(), ca_key: ca_key.clone() },
                 })),

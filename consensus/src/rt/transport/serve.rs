@@ -59,7 +59,7 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 
 /// Answers one request of a host without a certificate.
 pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, source: IpAddr) -> Ended {
-    let Some(desk) = &shared.services.desk else { return Ended::Channel };
+    let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
     let Ok(_place) = Arc::clone(&shared.joining).try_acquire_owned() else { return Ended::Busy };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
@@ -71,7 +71,7 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, so
     let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter, source)) else {
         return Ended::NotOwnKey;
     };
-    answer(&mut stream, desk.join(request)).await
+    answer(&mut stream, handler.join(request)).await
 }
 
 /// Serves another cluster, whose handshake must end within `left`. One that is not paired yet keeps
@@ -82,12 +82,12 @@ pub(super) async fn other_cluster(
     place: Place,
     left: Duration,
 ) -> Ended {
-    let Some(desk) = &shared.services.pairings else { return Ended::Channel };
+    let Some(handler) = &shared.services.pairings else { return Ended::Channel };
     let serving = async {
-        let accepted = timeout(left, pairing::accept(&**desk, start)).await.map_err(|_| Ended::Mute)?;
+        let accepted = timeout(left, pairing::accept(&**handler, start)).await.map_err(|_| Ended::Mute)?;
         let (visitor, stream) = accepted.map_err(Ended::Handshake)?;
-        let _place = (!desk.is_paired(visitor)).then_some(place);
-        Arc::clone(desk).serve(visitor, stream).await;
+        let _place = (!handler.is_paired(visitor)).then_some(place);
+        Arc::clone(handler).serve(visitor, stream).await;
         Ok(Ended::Served)
     };
     tokio::select! {
@@ -98,7 +98,7 @@ pub(super) async fn other_cluster(
 
 /// Answers one request of a member whose certificate may have expired.
 pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
-    let Some(desk) = &shared.services.desk else { return Ended::Channel };
+    let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
     let Ok(_place) = Arc::clone(&shared.renewing).try_acquire_owned() else { return Ended::Busy };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
@@ -111,7 +111,7 @@ pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, h
         return Ended::NotOwnKey;
     };
     let has_expired = shared.tls().has_expired(stream.get_ref().1.peer_certificates().unwrap_or_default());
-    answer(&mut stream, if has_expired { desk.renew_expired(host, key) } else { desk.renew(host, key) }).await
+    answer(&mut stream, if has_expired { handler.renew_expired(host, key) } else { handler.renew(host, key) }).await
 }
 
 /// Informs a removed host that it was removed, whatever its first message is.

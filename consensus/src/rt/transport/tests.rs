@@ -101,7 +101,7 @@ async fn a_removed_host_is_disconnected_and_stays_out() {
 /// Knows the hosts up to this id.
 struct Newer(HostId);
 
-impl JoinDesk for Newer {
+impl JoinHandler for Newer {
     fn join(&self, _: JoinRequest) -> Answer<'_> {
         Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
     }
@@ -122,9 +122,9 @@ impl JoinDesk for Newer {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_host_is_accepted_before_its_membership_is_known() {
     let authority = Authority::new();
-    let desk = Services { desk: Some(Arc::new(Newer(host(1)))), ..Services::default() };
+    let handler = Services { join_handler: Some(Arc::new(Newer(host(1)))), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let mut one = Node::start_serving(listener, host(1), [], (authority.tls(1), desk));
+    let mut one = Node::start_serving(listener, host(1), [], (authority.tls(1), handler));
     let two = Node::start(2, [(1, one.transport.address())], authority.tls(2));
     let event = one.event().await;
     assert_eq!(event.from, host(2));
@@ -136,7 +136,7 @@ async fn a_new_host_is_accepted_before_its_membership_is_known() {
 /// Knows only which hosts were removed.
 struct Gone(HostId);
 
-impl JoinDesk for Gone {
+impl JoinHandler for Gone {
     fn join(&self, _: JoinRequest) -> Answer<'_> {
         Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
     }
@@ -154,9 +154,9 @@ impl JoinDesk for Gone {
 async fn a_removed_host_is_informed_in_both_directions() {
     for (member, gone) in [(1, 2), (2, 1)] {
         let authority = Authority::new();
-        let desk = Services { desk: Some(Arc::new(Gone(host(gone)))), ..Services::default() };
+        let handler = Services { join_handler: Some(Arc::new(Gone(host(gone)))), ..Services::default() };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let one = Node::start_serving(listener, host(member), [], (authority.tls(member), desk));
+        let one = Node::start_serving(listener, host(member), [], (authority.tls(member), handler));
         let address = one.transport.address();
         let mut two = Node::start(gone, [(member, address)], authority.tls(gone));
         let event = two.event().await;

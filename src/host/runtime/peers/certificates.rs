@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use api::CertificateSetter;
 use chrono::NaiveDateTime;
-use consensus::rt::join::{self, Certified, HostKey, JoinDesk};
+use consensus::rt::join::{self, Certified, HostKey, JoinHandler};
 use consensus::rt::tls::{PeerTls, authority_of};
 use consensus::rt::transport::PeerSender;
 use log_format::time::Timestamp;

@@ -12,7 +12,7 @@ use api::ports::SubmitError;
 use bytes::Bytes;
 use config::provision::{self, Authority, Subject};
 use config::{ClusterConfig, is_name};
-use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
+use consensus::rt::join::{Answer, Certified, JoinHandler, JoinRequest};
 use log_format::event::{OLDEST_LEVEL, TOO_OLD, Text};
 use log_format::ids::{CommandId, HostId, JoinTokenId};
 use log_format::wal::ConfState;
@@ -48,7 +48,7 @@ pub(super) const NOT_RECORDED: &str = "the host is not in the log yet";
 /// No, and why; or: ask somebody else.
 type Declined = Certified;
 
-impl JoinDesk for EnrolmentService {
+impl JoinHandler for EnrolmentService {
     fn join(&self, request: JoinRequest) -> Answer<'_> {
         Box::pin(async move { self.admit(request).await.unwrap_or_else(|declined| declined) })
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use bytes::Bytes;
 use config::provision::{self, Authority, Subject};
-use consensus::rt::join::{Answer, Certified, JoinDesk, JoinRequest};
+use consensus::rt::join::{Answer, Certified, JoinHandler, JoinRequest};
 use log_format::ids::HostId;
 use projections::decide::HostState;
 
@@ -69,7 +69,7 @@ pub(crate) struct Desk {
     pub(crate) stopgap: Stopgap,
 }
 
-impl JoinDesk for Desk {
+impl JoinHandler for Desk {
     fn join(&self, request: JoinRequest) -> Answer<'_> {
         self.enrolment.join(request)
     }

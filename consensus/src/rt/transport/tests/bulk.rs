@@ -107,7 +107,7 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let services = Services {
         bulk: Some(Arc::new(Source)),
-        desk: Some(Arc::new(Newer(host(2)))),
+        join_handler: Some(Arc::new(Newer(host(2)))),
         ..Services::default()
     };
     let two = Node::start_serving(listener, host(2), [], (authority.tls(2), services));

@@ -3,19 +3,19 @@
 use std::sync::Mutex as StdMutex;
 
 use super::*;
-use crate::rt::join::{self, Answer, Certified, HostKey, JoinDesk, JoinError, JoinRequest, JoinToken};
+use crate::rt::join::{self, Answer, Certified, HostKey, JoinHandler, JoinError, JoinRequest, JoinToken};
 use crate::rt::tls::authority_hash;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Accepts every host that proves the secret, as host 4, and renews all certificates.
-struct Desk {
+struct TestHandler {
     authority: Arc<Authority>,
     verifier: [u8; 32],
     received: StdMutex<Vec<Bytes>>,
 }
 
-impl JoinDesk for Desk {
+impl JoinHandler for TestHandler {
     fn was_removed(&self, _: HostId) -> bool {
         false
     }
@@ -40,7 +40,7 @@ impl JoinDesk for Desk {
     }
 }
 
-impl Desk {
+impl TestHandler {
     fn issue(&self, id: u64, public_key: &[u8]) -> Certified {
         Certified::Issued {
             certificate_pem: self.authority.certify(id, public_key),
@@ -53,7 +53,7 @@ impl Desk {
 struct Town {
     authority: Arc<Authority>,
     token: JoinToken,
-    desk: Arc<Desk>,
+    desk: Arc<TestHandler>,
     one: Node,
 }
 
@@ -62,12 +62,12 @@ fn town() -> Town {
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     let token = JoinToken::new(pin, [5; 16], [6; 32]);
     let (verifier, received) = (token.verifier().unwrap(), StdMutex::default());
-    let desk = Arc::new(Desk { authority: Arc::clone(&authority), verifier, received });
-    let services = Services { desk: Some(Arc::clone(&desk) as Arc<dyn JoinDesk>), ..Services::default() };
+    let handler = Arc::new(TestHandler { authority: Arc::clone(&authority), verifier, received });
+    let services = Services { join_handler: Some(Arc::clone(&handler) as Arc<dyn JoinHandler>), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let peers = [(host(2), nowhere()), (host(4), nowhere())];
     let one = Node::start_serving(listener, host(1), peers, (authority.tls(1), services));
-    Town { authority, token, desk, one }
+    Town { authority, token, desk: handler, one }
 }
 
 #[test]
@@ -118,12 +118,12 @@ async fn a_wrong_secret_or_the_verifier_gives_no_certificate() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joiner_sends_nothing_to_a_host_of_another_authority() {
-    let Town { token, one, desk, .. } = town();
+    let Town { token, one, desk: handler, .. } = town();
     let other = JoinToken::new([9; 32], token.id(), [6; 32]);
     let key = HostKey::generate().unwrap();
     let error = join::join(&other, one.transport.address(), &key, Bytes::new()).await.unwrap_err();
     assert!(matches!(error, JoinError::OtherAuthority { .. }), "{error}");
-    assert!(desk.received.lock().unwrap().is_empty());
+    assert!(handler.received.lock().unwrap().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,7 +144,7 @@ async fn joining_at_a_wrong_port_is_explained() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stranger_reaches_only_the_join_service() {
-    let Town { token, one, desk, .. } = town();
+    let Town { token, one, desk: handler, .. } = town();
     let pin = crate::rt::tls::pinned_client;
     let config = Arc::new(pin(authority_pin(&token)).unwrap());
     // A stranger sends a peer's greeting, raft messages, and a request with an enormous length.
@@ -155,7 +155,7 @@ async fn a_stranger_reaches_only_the_join_service() {
         stream.write_all(&bytes).await.unwrap();
         assert!(is_closed(&mut stream).await);
     }
-    assert!(desk.received.lock().unwrap().is_empty());
+    assert!(handler.received.lock().unwrap().is_empty());
     one.has_no_input();
 }
 
@@ -202,11 +202,11 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_desk_is_told_whether_a_certificate_has_expired() {
-    let Town { authority, one, desk, .. } = town();
+    let Town { authority, one, desk: handler, .. } = town();
     let key = HostKey::generate().unwrap();
     for (tls, expired) in [(authority.tls(2), 0), (authority.expired_tls(2, DAY), 1)] {
         join::renew(&tls, (CLUSTER, host(2)), one.transport.address(), &key).await.unwrap();
-        assert_eq!(desk.received.lock().unwrap().len(), expired);
+        assert_eq!(handler.received.lock().unwrap().len(), expired);
     }
 }
 

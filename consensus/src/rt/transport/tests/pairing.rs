@@ -6,15 +6,15 @@ use log_format::ids::PairingId;
 
 use super::*;
 use crate::rt::bulk::{RawStream, Serving};
-use crate::rt::pairing::{self, PairingDesk, PairingKey, Visitor};
+use crate::rt::pairing::{self, PairingHandler, PairingKey, Visitor};
 use crate::rt::tls::{JOIN_ALPN, RENEW_ALPN};
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
 
 /// Knows one pairing, and answers each visitor with the hash of its key.
-struct Desk(PairingKey);
+struct TestHandler(PairingKey);
 
-impl PairingDesk for Desk {
+impl PairingHandler for TestHandler {
     fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>> {
         Box::pin(async move { (pairing == PAIRING).then(|| self.0.clone()) })
     }
@@ -45,7 +45,7 @@ fn new_key() -> (PairingKey, PeerTls) {
 }
 
 fn site(key: &PairingKey) -> Node {
-    let services = Services { pairings: Some(Arc::new(Desk(key.clone()))), ..Services::default() };
+    let services = Services { pairings: Some(Arc::new(TestHandler(key.clone()))), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     Node::start_serving(listener, host(1), [(host(2), nowhere())], (Authority::new().tls(1), services))
 }

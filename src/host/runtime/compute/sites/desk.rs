@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::ports::{PointAtSite, SiteInventory};
 use consensus::rt::bulk::{RawStream, Serving};
-use consensus::rt::pairing::{PairingDesk, PairingKey, Visitor};
+use consensus::rt::pairing::{PairingHandler, PairingKey, Visitor};
 use engine_protocol::session::Frame;
 use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, Priority, TransferRequest};
 use engines::streams::{self, Admission, Arrival};
@@ -60,7 +60,7 @@ struct WantedSnapshot {
     is_last: bool,
 }
 
-impl PairingDesk for SiteDesk {
+impl PairingHandler for SiteDesk {
     fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
         let is_open =
             |site: &Site| site.pin.is_some() || site.terms().is_some_and(|terms| terms.invitation.is_some());
