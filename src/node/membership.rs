@@ -56,7 +56,7 @@ pub(super) struct Membership {
     /// A peer that reported this host's removal, while no leader speaks to it.
     removed_by: Option<HostId>,
     /// Whether this host's log has said so.
-    is_farewell_said: bool,
+    is_removal_logged: bool,
 }
 
 impl Membership {
@@ -102,11 +102,11 @@ impl Node {
     /// Logs once that this host was removed: its administrator would not learn it otherwise.
     pub(super) fn log_removal(&mut self) {
         let is_removed = self.is_removed();
-        if is_removed && !self.membership.is_farewell_said {
+        if is_removed && !self.membership.is_removal_logged {
             let by = self.membership.removed_by.map(tracing::field::display);
             tracing::error!(host = %self.identity.host, said_by = by, "{REMOVED}");
         }
-        self.membership.is_farewell_said = is_removed;
+        self.membership.is_removal_logged = is_removed;
     }
 
     /// Outputs the members if they changed. While this host folds a snapshot, it knows only earlier

@@ -179,7 +179,7 @@ impl Log {
     /// reader may still have entries before the base elsewhere.
     pub(super) fn read(&self, from: u64, until: u64, max_bytes: usize) -> Result<Vec<Entry>, wal::ReadError> {
         let until = until.min(self.end());
-        let mut room = Room::new(max_bytes);
+        let mut room = EntryBudget::new(max_bytes);
         if from < self.start && from < until {
             let disk_until = until.min(self.start);
             let (low, high) = (LogIndex::new(from), LogIndex::new(disk_until));
@@ -194,7 +194,7 @@ impl Log {
         Ok(self.cached(from, until, &mut room).collect())
     }
 
-    fn cached<'a>(&'a self, from: u64, until: u64, room: &'a mut Room) -> impl Iterator<Item = Entry> + 'a {
+    fn cached<'a>(&'a self, from: u64, until: u64, room: &'a mut EntryBudget) -> impl Iterator<Item = Entry> + 'a {
         let skip = from.saturating_sub(self.start);
         self.tail
             .iter()
@@ -269,12 +269,12 @@ impl Storage for Log {
 }
 
 /// Counts entries against a limit. The first one is always admitted.
-struct Room {
+struct EntryBudget {
     left: usize,
     fresh: bool,
 }
 
-impl Room {
+impl EntryBudget {
     fn new(max_bytes: usize) -> Self {
         Self { left: max_bytes, fresh: true }
     }

@@ -51,7 +51,7 @@ impl PairingKey {
 
 /// A client that has proved its key, which may be any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Visitor {
+pub struct PairingClient {
     /// The pairing that it has named.
     pub pairing: PairingId,
     /// The hash of its key.
@@ -64,10 +64,10 @@ pub trait PairingHandler: Send + Sync + 'static {
     fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
 
     /// Whether a visitor is the paired cluster. Any other one counts among the strangers.
-    fn is_paired(&self, visitor: Visitor) -> bool;
+    fn is_paired(&self, visitor: PairingClient) -> bool;
 
     /// Serves a connection to its end.
-    fn serve(self: Arc<Self>, visitor: Visitor, stream: RawStream) -> Serving;
+    fn serve(self: Arc<Self>, visitor: PairingClient, stream: RawStream) -> Serving;
 }
 
 /// Connects to the cluster that has the key with the hash `pin`. It has no time limit.
@@ -97,7 +97,7 @@ pub async fn connect(
 pub(super) async fn accept(
     handler: &dyn PairingHandler,
     start: StartHandshake<TcpStream>,
-) -> io::Result<(Visitor, RawStream)> {
+) -> io::Result<(PairingClient, RawStream)> {
     let unknown = || io::Error::other("the client names no pairing of this cluster");
     let pairing =
         start.client_hello().server_name().and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
@@ -112,7 +112,7 @@ pub(super) async fn accept(
     let stream = start.into_stream(Arc::new(without_memory(config, PAIRING_ALPN))).await?;
     let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).ok_or_else(unknown)?;
     let pin = key_hash(shown).map_err(io::Error::other)?;
-    Ok((Visitor { pairing, pin }, RawStream::new(stream.into())))
+    Ok((PairingClient { pairing, pin }, RawStream::new(stream.into())))
 }
 
 /// Has the other side prove that it owns the key in its certificate, and reads nothing else there.

@@ -10,7 +10,7 @@ mod datagrams;
 mod dial;
 mod link;
 mod paths;
-mod places;
+mod slots;
 mod serve;
 #[cfg(test)]
 mod tests;
@@ -31,8 +31,8 @@ use tokio::task::{JoinHandle, JoinSet};
 pub use self::datagrams::{MAX_DATAGRAM, TakeDatagrams};
 use self::link::Link;
 use self::paths::Listeners;
-pub use self::paths::{Further, MAX_FURTHER, Paths, is_routable};
-use self::places::{Origin, Places};
+pub use self::paths::{AlternateAddresses, MAX_FURTHER, Paths, is_routable};
+use self::slots::{Origin, Slots};
 use super::bulk::BulkSource;
 use super::join::JoinHandler;
 pub use super::message::{Instance, PeerMessage, TwinSign};
@@ -445,7 +445,7 @@ impl<T: From<PeerEvent> + Send + 'static> Inbox for mpsc::Sender<T> {
 }
 
 async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: SocketAddr) {
-    let places = Places::new();
+    let slots = Slots::new();
     let (paths, mut further) = (&shared.services.paths, Listeners::default());
     let mut offered = paths.offered.subscribe();
     further.follow(paths, own);
@@ -488,7 +488,7 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: 
             tracing::debug!(%source, "a stranger at a further address; closing its connection");
             continue;
         }
-        match places.take(source, origin) {
+        match slots.take(source, origin) {
             Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, source, place))),
             None => tracing::debug!(%source, "too many unauthenticated connections; closing one"),
         }

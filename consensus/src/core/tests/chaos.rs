@@ -120,11 +120,11 @@ impl Chaos {
                 return;
             }
             let near = self.random.next() % waiting.min(8);
-            let letter = self.cluster.network.remove(usize::try_from(near).unwrap()).unwrap();
+            let in_flight = self.cluster.network.remove(usize::try_from(near).unwrap()).unwrap();
             if self.random.next().is_multiple_of(16) {
-                self.cluster.network.push_back(letter.clone());
+                self.cluster.network.push_back(in_flight.clone());
             }
-            self.cluster.deliver(letter);
+            self.cluster.deliver(in_flight);
         }
     }
 
@@ -136,7 +136,7 @@ impl Chaos {
 
     fn lose(&mut self) {
         let id = self.any_host();
-        self.cluster.network.retain(|letter| letter.to != id);
+        self.cluster.network.retain(|in_flight| in_flight.to != id);
     }
 
     fn cut_or_join(&mut self, id: HostId) {

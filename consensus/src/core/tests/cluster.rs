@@ -56,7 +56,7 @@ pub(super) struct Host {
 
 /// A message in the network.
 #[derive(Debug, Clone)]
-pub(super) struct Letter {
+pub(super) struct InFlight {
     pub(super) from: HostId,
     pub(super) to: HostId,
     pub(super) message: Box<Message>,
@@ -64,7 +64,7 @@ pub(super) struct Letter {
 
 pub(super) struct Cluster {
     pub(super) hosts: BTreeMap<HostId, Host>,
-    pub(super) network: VecDeque<Letter>,
+    pub(super) network: VecDeque<InFlight>,
     /// Disconnected hosts.
     pub(super) cut: BTreeSet<HostId>,
     /// Number of delivered messages of each kind.
@@ -192,7 +192,7 @@ impl Cluster {
                 writeln!(trace, "{id} {effect:?}").unwrap();
             }
             match effect {
-                Effect::Send { to, message } => self.network.push_back(Letter { from: id, to, message }),
+                Effect::Send { to, message } => self.network.push_back(InFlight { from: id, to, message }),
                 Effect::Persist(job) => host.jobs.push_back(job),
                 Effect::Committed { .. } => {
                     host.told.push(effect);
@@ -272,13 +272,13 @@ impl Cluster {
         let number = job.number;
         let then = host.write(job);
         self.input(id, Input::Persisted { number });
-        let letter = |(to, message)| Letter { from: id, to, message };
-        self.network.extend(then.into_iter().map(letter));
+        let in_flight = |(to, message)| InFlight { from: id, to, message };
+        self.network.extend(then.into_iter().map(in_flight));
         true
     }
 
-    pub(super) fn deliver(&mut self, letter: Letter) {
-        let Letter { from, to, message } = letter;
+    pub(super) fn deliver(&mut self, in_flight: InFlight) {
+        let InFlight { from, to, message } = in_flight;
         if self.cut.contains(&from) || self.cut.contains(&to) || !self.hosts.contains_key(&to) {
             return;
         }
@@ -292,8 +292,8 @@ impl Cluster {
             let writing = self.hosts.iter().find(|(_, host)| host.writes && !host.jobs.is_empty());
             if let Some(id) = writing.map(|(id, _)| *id) {
                 self.write(id);
-            } else if let Some(letter) = self.network.pop_front() {
-                self.deliver(letter);
+            } else if let Some(in_flight) = self.network.pop_front() {
+                self.deliver(in_flight);
             } else {
                 return;
             }

@@ -117,7 +117,7 @@ fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
         change(&mut cluster, 1, change_made);
         // Both have the entry, and the leader never gets their responses.
         let letters = std::mem::take(&mut cluster.network);
-        letters.into_iter().for_each(|letter| cluster.deliver(letter));
+        letters.into_iter().for_each(|in_flight| cluster.deliver(in_flight));
         cluster.cut.insert(host(1));
         cluster.settle();
         // A voter with a live leader gives no vote, so let its timeout expire first.
@@ -198,7 +198,7 @@ fn a_leader_without_a_vote_answers_no_read() {
     change(&mut cluster, 1, Change::Demote(host(2)));
     // Host 2 has the entry, and neither host knows that it is committed.
     let letters = std::mem::take(&mut cluster.network);
-    letters.into_iter().for_each(|letter| cluster.deliver(letter));
+    letters.into_iter().for_each(|in_flight| cluster.deliver(in_flight));
     cluster.network.clear();
     cluster.input(host(1), Input::Transfer { to: host(2) });
     cluster.settle();

@@ -91,13 +91,13 @@ fn a_lost_snapshot_is_sent_again() {
     let mut lost = 0;
     for _ in 0..SNAPSHOT_TICKS + 20 {
         [1, 2, 3].map(host).into_iter().for_each(|id| cluster.input(id, Input::Tick));
-        while let Some(letter) = cluster.network.pop_front() {
-            let is_snapshot = letter.message.msg_type == MessageType::MsgSnapshot;
+        while let Some(in_flight) = cluster.network.pop_front() {
+            let is_snapshot = in_flight.message.msg_type == MessageType::MsgSnapshot;
             if is_snapshot && lost == 0 {
                 lost += 1;
                 continue;
             }
-            cluster.deliver(letter);
+            cluster.deliver(in_flight);
             [1, 2, 3].map(host).into_iter().for_each(|id| cluster.write(id));
         }
     }

@@ -15,9 +15,9 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsConnector};
 
-use super::datagrams::Seals;
+use super::datagrams::DatagramKeys;
 use super::link::{Link, Remote};
-use super::places::Place;
+use super::slots::Slot;
 use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, is_another, serve, twins};
 use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use crate::rt::tls::IdentityError;
@@ -115,7 +115,7 @@ impl Ended {
 }
 
 /// Serves an incoming connection.
-pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAddr, place: Place) {
+pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAddr, slot: Slot) {
     let hello = async {
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
         LazyConfigAcceptor::new(Acceptor::default(), stream).await.map_err(Ended::Handshake)
@@ -127,16 +127,16 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
     };
     let left = GREETING_TIME.saturating_sub(began.elapsed());
     if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
-        return log(&serve::other_cluster(&shared, start, place, left).await, None);
+        return log(&serve::other_cluster(&shared, start, slot, left).await, None);
     }
-    accept_host(shared, start, (source, place), left).await;
+    accept_host(shared, start, (source, slot), left).await;
 }
 
 /// Serves the connection of a host, or of one that wants to join. It must greet within `left`.
 async fn accept_host(
     shared: Arc<Shared>,
     start: StartHandshake<TcpStream>,
-    (source, place): (IpAddr, Place),
+    (source, slot): (IpAddr, Slot),
     left: Duration,
 ) {
     let greeting = async {
@@ -149,26 +149,26 @@ async fn accept_host(
         };
         let mut stream = start.into_stream(config).await.map_err(Ended::Handshake)?;
         if purpose == Purpose::Join {
-            return Ok((stream, Guest::Anonymous));
+            return Ok((stream, AcceptedClient::Anonymous));
         }
         let host = match named(&shared, stream.get_ref().1.peer_certificates()) {
             Err(Ended::NotMember { host }) if shared.was_removed(host) => {
-                serve::farewell(&mut stream).await?;
+                serve::notify_removed(&mut stream).await?;
                 return Err(Ended::NotMember { host });
             }
             named => named?,
         };
         if purpose == Purpose::Renew {
-            return Ok((stream, Guest::Late(host)));
+            return Ok((stream, AcceptedClient::Late(host)));
         }
         let hello = greet(&shared, &mut stream, host).await?;
-        Ok((stream, Guest::Peer(host, hello)))
+        Ok((stream, AcceptedClient::Peer(host, hello)))
     };
     let greeted = timeout(left, before_stop(&shared, greeting)).await.unwrap_or(Err(Ended::Mute));
     // A joining host keeps its place among the strangers.
-    let _place = matches!(greeted, Ok((_, Guest::Anonymous))).then_some(place);
+    let _slot = matches!(greeted, Ok((_, AcceptedClient::Anonymous))).then_some(slot);
     match greeted {
-        Ok((stream, Guest::Peer(host, hello))) => match hello.channel {
+        Ok((stream, AcceptedClient::Peer(host, hello))) => match hello.channel {
             Channel::Raft => admit(&shared, stream, source, hello).await,
             Channel::Bulk => {
                 let ended = tokio::select! {
@@ -178,14 +178,14 @@ async fn accept_host(
                 log(&ended, Some(host));
             }
         },
-        Ok((stream, Guest::Anonymous)) => {
+        Ok((stream, AcceptedClient::Anonymous)) => {
             let ended = tokio::select! {
                 ended = serve::joiner(&shared, stream, source) => ended,
                 () = shared.stopped() => Ended::Stopped,
             };
             log(&ended, None);
         }
-        Ok((stream, Guest::Late(host))) => {
+        Ok((stream, AcceptedClient::Late(host))) => {
             let ended = tokio::select! {
                 ended = serve::renewal(&shared, stream, host) => ended,
                 ended = until_unwanted(&shared, host, None) => ended,
@@ -218,10 +218,10 @@ async fn admit(
         }
         return log(&Ended::WrongDirection { host }, Some(host));
     }
-    let seals = Seals::of(stream.get_ref().1, (shared.identity.host, host));
+    let datagram_keys = DatagramKeys::of(stream.get_ref().1, (shared.identity.host, host));
     let is_detour = stream.get_ref().0.local_addr().is_ok_and(|own| shared.services.paths.is_own(own.ip()));
     let remote = Remote { run: hello.instance.run, address: source, is_detour };
-    run(shared, (stream, seals), remote, hello).await;
+    run(shared, (stream, datagram_keys), remote, hello).await;
 }
 
 /// The service that a client asks for, before any authentication.
@@ -247,7 +247,7 @@ fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
 }
 
 /// The client after the handshake.
-enum Guest {
+enum AcceptedClient {
     Peer(HostId, Hello),
     Anonymous,
     Late(HostId),
@@ -264,9 +264,9 @@ impl Opened {
     /// Serves it until it ends. It replaces the host's earlier connection.
     pub(super) async fn serve(self, shared: &Arc<Shared>, is_detour: bool) {
         let Self { stream, hello, address } = self;
-        let seals = Seals::of(stream.get_ref().1, (shared.identity.host, hello.identity.host));
+        let datagram_keys = DatagramKeys::of(stream.get_ref().1, (shared.identity.host, hello.identity.host));
         let remote = Remote { run: hello.instance.run, address: address.ip(), is_detour };
-        run(shared, (stream, seals), remote, hello).await;
+        run(shared, (stream, datagram_keys), remote, hello).await;
     }
 }
 
@@ -406,12 +406,12 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
 
 async fn run(
     shared: &Arc<Shared>,
-    (stream, seals): (impl AsyncRead + AsyncWrite + Unpin, Option<Seals>),
+    (stream, datagram_keys): (impl AsyncRead + AsyncWrite + Unpin, Option<DatagramKeys>),
     remote: Remote,
     hello: Hello,
 ) {
     let host = hello.identity.host;
-    let link = shared.register(host, Link::new(seals, remote));
+    let link = shared.register(host, Link::new(datagram_keys, remote));
     if remote.is_detour {
         tracing::warn!(peer = %host, address = %remote.address, "reaching a host at a further address; check the network of its configured one");
     }

@@ -37,14 +37,14 @@ pub trait TakeDatagrams: Send + Sync + 'static {
 }
 
 /// The keys for the datagrams of one connection.
-pub(super) struct Seals {
+pub(super) struct DatagramKeys {
     outgoing: LessSafeKey,
     sent: AtomicU64,
     incoming: LessSafeKey,
     opened: AtomicU64,
 }
 
-impl Seals {
+impl DatagramKeys {
     /// Derives matching keys for both ends of a connection.
     pub(super) fn of<D>(
         connection: &rustls::ConnectionCommon<D>,
@@ -92,13 +92,13 @@ fn nonce(number: u64) -> Nonce {
 impl PeerSender {
     /// Sends a payload of at most [`MAX_DATAGRAM`] bytes to every connected host at once. There is
     /// no confirmation.
-    pub fn cast(&self, payload: &[u8]) {
+    pub fn broadcast(&self, payload: &[u8]) {
         let Some(socket) = &self.shared.datagrams else { return };
         let links: Vec<_> =
             self.shared.lock_links().iter().map(|(host, link)| (*host, Arc::clone(link))).collect();
         for (host, link) in links {
             let address = self.shared.peers.borrow().get(&host).map(|peer| peer.address);
-            let sealed = link.seals().and_then(|seals| seals.seal(self.shared.identity.host, payload));
+            let sealed = link.datagram_keys().and_then(|datagram_keys| datagram_keys.seal(self.shared.identity.host, payload));
             if let (Some(address), Some(sealed)) = (address, sealed) {
                 let _ = socket.send_to(&sealed, address); // Losing one is what datagrams are for.
             }
@@ -134,7 +134,7 @@ fn hand_over(shared: &Shared, datagram: &mut [u8], taker: &dyn TakeDatagrams) ->
     let (number, sealed) = rest.split_first_chunk_mut::<8>()?;
     let sender = HostId::new(u64::from_le_bytes(*sender));
     let link = shared.lock_links().get(&sender).cloned()?;
-    let payload = link.seals()?.open(u64::from_le_bytes(*number), sealed)?;
+    let payload = link.datagram_keys()?.open(u64::from_le_bytes(*number), sealed)?;
     taker.take(sender, payload);
     Some(())
 }

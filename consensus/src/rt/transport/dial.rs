@@ -50,7 +50,7 @@ pub(super) async fn keep_asking(shared: Arc<Shared>) {
 /// Dials `peer` as long as it is a member, until the transport stops.
 pub(super) async fn keep_connected(shared: Arc<Shared>, peer: HostId) {
     let mut peers = shared.peers.clone();
-    let mut pauses = Pauses::new(&shared, peer);
+    let mut pauses = Backoff::new(&shared, peer);
     let mut dialler = Dialler { shared: &shared, peer, first: 0, detour: Duration::ZERO };
     loop {
         let is_member = peers.borrow_and_update().contains_key(&peer);
@@ -158,12 +158,12 @@ async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(u
 }
 
 /// Pauses that double, with a random deviation of a quarter so that hosts do not all retry at once.
-struct Pauses {
+struct Backoff {
     random: SplitMix64,
     next: Duration,
 }
 
-impl Pauses {
+impl Backoff {
     fn new(shared: &Shared, peer: HostId) -> Self {
         let identity = shared.identity;
         let seed =

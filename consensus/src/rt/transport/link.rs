@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use raft::eraftpb::Message;
 use tokio::sync::Notify;
 
-use super::datagrams::Seals;
+use super::datagrams::DatagramKeys;
 use super::{Delivery, PeerMessage};
 
 /// Limit for raft messages to one peer: the whole window that raft allows, 256 appends of 256 KiB.
@@ -35,7 +35,7 @@ pub(super) struct Link {
     pub(super) remote: Remote,
     /// Frames received.
     pub(super) heard: AtomicU64,
-    seals: Option<Seals>,
+    datagram_keys: Option<DatagramKeys>,
     queues: Mutex<Queues>,
     changed: Notify,
 }
@@ -54,11 +54,11 @@ struct Queue {
 }
 
 impl Link {
-    pub(super) fn new(seals: Option<Seals>, remote: Remote) -> Self {
+    pub(super) fn new(datagram_keys: Option<DatagramKeys>, remote: Remote) -> Self {
         Self {
             remote,
             heard: AtomicU64::new(0),
-            seals,
+            datagram_keys,
             queues: Mutex::new(Queues {
                 raft: Queue::new(MAX_RAFT_BYTES, MAX_RAFT_MESSAGES),
                 other: Queue::new(MAX_OTHER_BYTES, MAX_OTHER_MESSAGES),
@@ -69,8 +69,8 @@ impl Link {
     }
 
     /// The keys for datagrams to and from this peer while it is connected.
-    pub(super) fn seals(&self) -> Option<&Seals> {
-        self.seals.as_ref()
+    pub(super) fn datagram_keys(&self) -> Option<&DatagramKeys> {
+        self.datagram_keys.as_ref()
     }
 
     pub(super) fn push(&self, message: PeerMessage) -> Delivery {

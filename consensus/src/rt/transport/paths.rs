@@ -25,7 +25,7 @@ const MAX_HOSTS: usize = 64;
 const BACKLOG: u32 = 128;
 
 /// The further addresses of each host.
-pub type Further = BTreeMap<HostId, Vec<SocketAddr>>;
+pub type AlternateAddresses = BTreeMap<HostId, Vec<SocketAddr>>;
 
 /// What a transport and its owner know of further addresses. A host that offers none uses none.
 #[derive(Default)]
@@ -39,7 +39,7 @@ pub struct Paths {
 
 #[derive(Default)]
 struct Others {
-    further: Further,
+    further: AlternateAddresses,
     /// The far end of each connection that does not use the configured addresses.
     detours: BTreeMap<HostId, IpAddr>,
     /// The addresses in the start-up configuration, which may be newer than those in the log.
@@ -93,7 +93,7 @@ impl Paths {
     }
 
     /// What the other hosts have said.
-    pub fn further(&self) -> Further {
+    pub fn further(&self) -> AlternateAddresses {
         self.lock().further.clone()
     }
 

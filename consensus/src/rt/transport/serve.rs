@@ -13,7 +13,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::Shared;
 use super::connection::Ended;
-use super::places::Place;
+use super::slots::Slot;
 use crate::rt::frame::{self, Extra, Frame};
 use crate::rt::{bulk, join, pairing};
 
@@ -29,7 +29,7 @@ const WRITE_TIME: Duration = Duration::from_secs(30);
 /// Answers a member's requests, one after the other.
 pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
     let Some(source) = &shared.services.bulk else { return Ended::Channel };
-    let Ok(place) = Arc::clone(&shared.fetching).try_acquire_owned() else { return Ended::Busy };
+    let Ok(slot) = Arc::clone(&shared.fetching).try_acquire_owned() else { return Ended::Busy };
     loop {
         let request = match timeout(IDLE_TIME, frame::read(&mut stream, MAX_REQUEST)).await {
             Err(_) => return Ended::Silent,
@@ -39,10 +39,10 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
         };
         if request.has_stream() {
             // Streams last for hours, so they have places of their own.
-            drop(place);
+            drop(slot);
             let request = bulk::StreamRequest::new(stream);
             match Arc::clone(&shared.streaming).try_acquire_owned() {
-                Ok(_place) => source.stream(host, request).await,
+                Ok(_slot) => source.stream(host, request).await,
                 Err(_) => request.refuse("it has too many streams at once").await,
             }
             return Ended::Served;
@@ -60,7 +60,7 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 /// Answers one request of a host without a certificate.
 pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, source: IpAddr) -> Ended {
     let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
-    let Ok(_place) = Arc::clone(&shared.joining).try_acquire_owned() else { return Ended::Busy };
+    let Ok(_slot) = Arc::clone(&shared.joining).try_acquire_owned() else { return Ended::Busy };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
         Ok(Err(error)) => return Ended::Frame(error),
@@ -79,14 +79,14 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, so
 pub(super) async fn other_cluster(
     shared: &Shared,
     start: StartHandshake<TcpStream>,
-    place: Place,
+    slot: Slot,
     left: Duration,
 ) -> Ended {
     let Some(handler) = &shared.services.pairings else { return Ended::Channel };
     let serving = async {
         let accepted = timeout(left, pairing::accept(&**handler, start)).await.map_err(|_| Ended::Mute)?;
         let (visitor, stream) = accepted.map_err(Ended::Handshake)?;
-        let _place = (!handler.is_paired(visitor)).then_some(place);
+        let _slot = (!handler.is_paired(visitor)).then_some(slot);
         Arc::clone(handler).serve(visitor, stream).await;
         Ok(Ended::Served)
     };
@@ -99,7 +99,7 @@ pub(super) async fn other_cluster(
 /// Answers one request of a member whose certificate may have expired.
 pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
     let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
-    let Ok(_place) = Arc::clone(&shared.renewing).try_acquire_owned() else { return Ended::Busy };
+    let Ok(_slot) = Arc::clone(&shared.renewing).try_acquire_owned() else { return Ended::Busy };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
         Ok(Err(error)) => return Ended::Frame(error),
@@ -115,7 +115,7 @@ pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 }
 
 /// Informs a removed host that it was removed, whatever its first message is.
-pub(super) async fn farewell(stream: &mut TlsStream<TcpStream>) -> Result<(), Ended> {
+pub(super) async fn notify_removed(stream: &mut TlsStream<TcpStream>) -> Result<(), Ended> {
     // Reads its message, so that closing does not discard the answer.
     drop(frame::read(stream, join::MAX_REQUEST).await?);
     let bytes = frame::encode_removed().ok_or(Ended::Channel)?;

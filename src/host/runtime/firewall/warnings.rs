@@ -62,7 +62,7 @@ async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
             waiting.add(warning, Instant::now());
         }
         for together in waiting.due(Instant::now()).chunks(TOGETHER) {
-            peers.cast(&encode_warnings(together));
+            peers.broadcast(&encode_warnings(together));
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use actuators::firewall::{Device, devices, tunnelled_bridges};
 use anyhow::Context;
 use config::{ClusterConfig, FurtherAddresses};
-use consensus::rt::transport::{Further, is_routable};
+use consensus::rt::transport::{AlternateAddresses, is_routable};
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
@@ -23,7 +23,7 @@ pub(crate) struct PathKeeper {
     host: Arc<HostHandle>,
     allowed: FurtherAddresses,
     listen: SocketAddr,
-    saved: Further,
+    saved: AlternateAddresses,
     /// When to list the addresses again, by the monotonic clock.
     next: Duration,
 }
@@ -82,14 +82,14 @@ fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) ->
     ranked.into_iter().map(|(_, address)| *address).collect()
 }
 
-fn to_text(further: &Further) -> String {
+fn to_text(further: &AlternateAddresses) -> String {
     let line = |(host, addresses): (&HostId, &Vec<SocketAddr>)| {
         format!("{host} {}\n", addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
     };
     further.iter().map(line).collect()
 }
 
-fn from_text(text: &str) -> Further {
+fn from_text(text: &str) -> AlternateAddresses {
     let host = |line: &str| {
         let mut words = line.split(' ');
         let host = HostId::new(words.next()?.parse().ok()?);

@@ -29,14 +29,14 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     one.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
 
-    two.transport.sender().cast(b"from two");
+    two.transport.sender().broadcast(b"from two");
     assert_eq!(one_received.recv_timeout(DEADLINE).unwrap(), (host(2), b"from two".to_vec()));
 
     // At the address of host 2, an attacker records the datagrams of host 1 and replays them.
     let tap = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     tap.set_read_timeout(Some(DEADLINE)).unwrap();
     one.transport.sender().set_peers(at([(host(2), tap.local_addr().unwrap())]));
-    one.transport.sender().cast(b"secret");
+    one.transport.sender().broadcast(b"secret");
     let mut recorded = [0; 2_000];
     let length = tap.recv(&mut recorded).unwrap();
     let recorded = &mut recorded[..length];
@@ -49,7 +49,7 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
         tap.send_to(bytes, to).unwrap();
     }
     one.transport.sender().set_peers(at([(host(2), to)]));
-    one.transport.sender().cast(b"last");
+    one.transport.sender().broadcast(b"last");
     let received: Vec<_> = two_received.iter().take(2).map(|(_, payload)| payload).collect();
     assert_eq!(received, [b"secret".to_vec(), b"last".to_vec()], "each once, and nothing else");
 }

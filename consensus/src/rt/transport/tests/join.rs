@@ -50,14 +50,14 @@ impl TestHandler {
     }
 }
 
-struct Town {
+struct Fixture {
     authority: Arc<Authority>,
     token: JoinToken,
     desk: Arc<TestHandler>,
     one: Node,
 }
 
-fn town() -> Town {
+fn town() -> Fixture {
     let authority = Arc::new(Authority::new());
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     let token = JoinToken::new(pin, [5; 16], [6; 32]);
@@ -67,7 +67,7 @@ fn town() -> Town {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let peers = [(host(2), nowhere()), (host(4), nowhere())];
     let one = Node::start_serving(listener, host(1), peers, (authority.tls(1), services));
-    Town { authority, token, desk: handler, one }
+    Fixture { authority, token, desk: handler, one }
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_token_round_trips_and_damage_is_explained() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_gives_a_certificate_that_peers_accept() {
-    let Town { token, one, .. } = &mut town();
+    let Fixture { token, one, .. } = &mut town();
     let key = HostKey::generate().unwrap();
     let details = Bytes::from_static(b"host four");
     let answer = join::join(token, one.transport.address(), &key, details).await.unwrap();
@@ -106,7 +106,7 @@ async fn a_token_gives_a_certificate_that_peers_accept() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_secret_or_the_verifier_gives_no_certificate() {
-    let Town { authority, token, one, .. } = town();
+    let Fixture { authority, token, one, .. } = town();
     let pin = authority_hash(&authority.ca_pem()).unwrap();
     for secret in [[7; 32], token.verifier().unwrap()] {
         let forged = JoinToken::new(pin, token.id(), secret);
@@ -118,7 +118,7 @@ async fn a_wrong_secret_or_the_verifier_gives_no_certificate() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joiner_sends_nothing_to_a_host_of_another_authority() {
-    let Town { token, one, desk: handler, .. } = town();
+    let Fixture { token, one, desk: handler, .. } = town();
     let other = JoinToken::new([9; 32], token.id(), [6; 32]);
     let key = HostKey::generate().unwrap();
     let error = join::join(&other, one.transport.address(), &key, Bytes::new()).await.unwrap_err();
@@ -144,7 +144,7 @@ async fn joining_at_a_wrong_port_is_explained() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stranger_reaches_only_the_join_service() {
-    let Town { token, one, desk: handler, .. } = town();
+    let Fixture { token, one, desk: handler, .. } = town();
     let pin = crate::rt::tls::pinned_client;
     let config = Arc::new(pin(authority_pin(&token)).unwrap());
     // A stranger sends a peer's greeting, raft messages, and a request with an enormous length.
@@ -179,7 +179,7 @@ async fn a_host_without_a_join_service_refuses_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recently_expired_certificate_can_only_be_renewed() {
-    let Town { authority, one, .. } = &mut town();
+    let Fixture { authority, one, .. } = &mut town();
     let address = one.transport.address();
     let late = authority.expired_tls(2, 10 * DAY);
     assert!(!reaches(&late, one).await);
@@ -202,7 +202,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_desk_is_told_whether_a_certificate_has_expired() {
-    let Town { authority, one, desk: handler, .. } = town();
+    let Fixture { authority, one, desk: handler, .. } = town();
     let key = HostKey::generate().unwrap();
     for (tls, expired) in [(authority.tls(2), 0), (authority.expired_tls(2, DAY), 1)] {
         join::renew(&tls, (CLUSTER, host(2)), one.transport.address(), &key).await.unwrap();

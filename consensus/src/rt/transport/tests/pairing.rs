@@ -6,7 +6,7 @@ use log_format::ids::PairingId;
 
 use super::*;
 use crate::rt::bulk::{RawStream, Serving};
-use crate::rt::pairing::{self, PairingHandler, PairingKey, Visitor};
+use crate::rt::pairing::{self, PairingHandler, PairingKey, PairingClient};
 use crate::rt::tls::{JOIN_ALPN, RENEW_ALPN};
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
@@ -19,11 +19,11 @@ impl PairingHandler for TestHandler {
         Box::pin(async move { (pairing == PAIRING).then(|| self.0.clone()) })
     }
 
-    fn is_paired(&self, _: Visitor) -> bool {
+    fn is_paired(&self, _: PairingClient) -> bool {
         true
     }
 
-    fn serve(self: Arc<Self>, visitor: Visitor, mut stream: RawStream) -> Serving {
+    fn serve(self: Arc<Self>, visitor: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
             stream.write_all(&visitor.pin).await.unwrap();
             stream.flush().await.unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::ports::{PointAtSite, SiteInventory};
 use consensus::rt::bulk::{RawStream, Serving};
-use consensus::rt::pairing::{PairingHandler, PairingKey, Visitor};
+use consensus::rt::pairing::{PairingHandler, PairingKey, PairingClient};
 use engine_protocol::session::Frame;
 use engine_protocol::{EngineRequest, EngineResponse, Fence, Manifest, Priority, TransferRequest};
 use engines::streams::{self, Admission, Arrival};
@@ -68,11 +68,11 @@ impl PairingHandler for SiteDesk {
         async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
     }
 
-    fn is_paired(&self, visitor: Visitor) -> bool {
+    fn is_paired(&self, visitor: PairingClient) -> bool {
         self.source(visitor.pairing).is_some_and(|site| site.pin == Some(visitor.pin))
     }
 
-    fn serve(self: Arc<Self>, visitor: Visitor, mut stream: RawStream) -> Serving {
+    fn serve(self: Arc<Self>, visitor: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
             let Some(site) = self.source(visitor.pairing) else { return };
             let served = if site.pin == Some(visitor.pin) {
@@ -126,7 +126,7 @@ impl SiteDesk {
         self.engines.host.views().compute.source_with(pairing).cloned()
     }
 
-    async fn until_unpaired(&self, visitor: Visitor) {
+    async fn until_unpaired(&self, visitor: PairingClient) {
         while self.is_paired(visitor) {
             sleep(KEEP_ALIVE_INTERVAL).await;
         }
@@ -142,7 +142,7 @@ impl SiteDesk {
     async fn serve_unpaired(
         &self,
         site: &Site,
-        visitor: Visitor,
+        visitor: PairingClient,
         stream: &mut RawStream,
     ) -> Result<Sequel, Problem> {
         let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {

@@ -26,7 +26,7 @@ pub(super) enum Origin {
 
 /// The places for unauthenticated connections.
 #[derive(Clone)]
-pub(super) struct Places {
+pub(super) struct Slots {
     members: Arc<Semaphore>,
     non_members: Arc<Semaphore>,
     /// Number of connections of each source, never zero.
@@ -34,7 +34,7 @@ pub(super) struct Places {
 }
 
 /// A place, which is free again when this is dropped.
-pub(super) struct Place {
+pub(super) struct Slot {
     _permit: OwnedSemaphorePermit,
     _counted: Option<Counted>,
 }
@@ -44,7 +44,7 @@ struct Counted {
     sources: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
 }
 
-impl Places {
+impl Slots {
     pub(super) fn new() -> Self {
         Self {
             members: Arc::new(Semaphore::new(MAX_MEMBERS)),
@@ -54,16 +54,16 @@ impl Places {
     }
 
     /// A place for a connection from this address, if there is one.
-    pub(super) fn take(&self, address: IpAddr, origin: Origin) -> Option<Place> {
+    pub(super) fn take(&self, address: IpAddr, origin: Origin) -> Option<Slot> {
         match origin {
             Origin::Member => {
                 let permit = Arc::clone(&self.members).try_acquire_owned().ok()?;
-                Some(Place { _permit: permit, _counted: None })
+                Some(Slot { _permit: permit, _counted: None })
             }
             Origin::Elsewhere => {
                 let counted = self.count(source_of(address))?;
                 let permit = Arc::clone(&self.non_members).try_acquire_owned().ok()?;
-                Some(Place { _permit: permit, _counted: Some(counted) })
+                Some(Slot { _permit: permit, _counted: Some(counted) })
             }
         }
     }
@@ -111,9 +111,9 @@ mod tests {
     }
 
     #[test]
-    fn each_source_has_a_limited_share_of_places() {
-        let places = Places::new();
-        let take = |text| places.take(address(text), Origin::Elsewhere);
+    fn each_source_has_a_limited_share_of_slots() {
+        let slots = Slots::new();
+        let take = |text| slots.take(address(text), Origin::Elsewhere);
         for (one, same, other) in [
             ("192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2"),
             ("2001:db8::1", "2001:db8::ffff:1", "2001:db8:0:1::1"),
@@ -124,18 +124,18 @@ mod tests {
             held.pop();
             assert!(take(same).is_some());
         }
-        assert!(places.sources.lock().unwrap().is_empty());
+        assert!(slots.sources.lock().unwrap().is_empty());
     }
 
     #[test]
-    fn non_members_cannot_take_the_members_places() {
-        let places = Places::new();
+    fn non_members_cannot_take_the_members_slots() {
+        let slots = Slots::new();
         let all = (0..u8::MAX).map(|last| IpAddr::from([198, 51, 100, last]));
-        let held: Vec<_> = all.filter_map(|source| places.take(source, Origin::Elsewhere)).collect();
+        let held: Vec<_> = all.filter_map(|source| slots.take(source, Origin::Elsewhere)).collect();
         assert_eq!(held.len(), MAX_NON_MEMBERS);
         let member = address("192.0.2.1");
-        assert!(places.take(member, Origin::Elsewhere).is_none());
-        let members: Vec<_> = (0..=MAX_MEMBERS).filter_map(|_| places.take(member, Origin::Member)).collect();
+        assert!(slots.take(member, Origin::Elsewhere).is_none());
+        let members: Vec<_> = (0..=MAX_MEMBERS).filter_map(|_| slots.take(member, Origin::Member)).collect();
         assert_eq!(members.len(), MAX_MEMBERS);
     }
 }
