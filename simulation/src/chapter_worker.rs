@@ -11,7 +11,7 @@ use log_format::disk::MemoryDisk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, ClusterId, HostId};
 use node::seal::fetch::{self, Donor, FetchOrder, Fetcher};
-use node::state::{Chore, Tools};
+use node::state::{Housekeeping, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder};
 
 use crate::donors::Others;
@@ -31,7 +31,7 @@ pub(crate) enum ChapterOrder {
     /// Fetch what a snapshot stands for from another host.
     Fetch(FetchOrder),
     /// Work on saved states or old chapters.
-    Chore(Chore),
+    Chore(Housekeeping),
 }
 
 /// The disk of another host, if it can be reached.
@@ -117,11 +117,11 @@ impl ChapterWorker {
 
     /// Whether the current work checks all chapters and states.
     pub(crate) fn checks_all(&self) -> bool {
-        matches!(self.in_flight, Some(ChapterOrder::Chore(Chore::Mend(None))))
+        matches!(self.in_flight, Some(ChapterOrder::Chore(Housekeeping::Mend(None))))
     }
 
     /// Whether the current work may ask any other host.
-    pub(crate) fn has_chore(&self) -> bool {
+    pub(crate) fn has_housekeeping(&self) -> bool {
         matches!(self.in_flight, Some(ChapterOrder::Chore(_)))
     }
 
@@ -162,9 +162,9 @@ impl ChapterWorker {
                     }
                 },
             },
-            ChapterOrder::Chore(chore) => {
-                let mut tools = Tools { history: &context.history, donors, held: &[], pause: &mut || () };
-                Progress::Done(chore.work(&mut tools).answer)
+            ChapterOrder::Chore(housekeeping) => {
+                let mut tools = HousekeepingContext { history: &context.history, donors, held: &[], pause: &mut || () };
+                Progress::Done(housekeeping.work(&mut tools).answer)
             }
             ChapterOrder::Seal(order) => Progress::Done(Some(context.seal(order)?)),
             ChapterOrder::Count(order) => {

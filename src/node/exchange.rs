@@ -18,7 +18,7 @@ use thiserror::Error;
 use crate::panic_open::Switch;
 use crate::seal::fetch::FetchOrder;
 use crate::seal::repair::Mended;
-use crate::state::Chore;
+use crate::state::Housekeeping;
 use crate::{
     ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
 };
@@ -256,7 +256,7 @@ pub enum Output {
     /// [`Input::Fetched`] or [`Input::FetchFailed`].
     Fetch(FetchOrder),
     /// Work on saved states or old chapters in the background.
-    Chore(Chore),
+    Housekeeping(Housekeeping),
     /// This host's saved state of this chapter differs from another host's; `None`: no longer.
     Disputed(Option<ChapterNumber>),
     /// Going on would break a promise: log it and end the process.

@@ -18,7 +18,7 @@ use projections::plan::firewall;
 use projections::projection::Folded;
 
 use crate::seal::repair::Mended;
-use crate::state::{Chore, SaveOrder};
+use crate::state::{Housekeeping, SaveOrder};
 use crate::submit::refuse;
 use crate::{Node, Now, Outcome, Output};
 
@@ -119,12 +119,12 @@ impl Node {
         self.saving.fetched.take_if(|state| state.applied() <= self.applied);
         if let Some(order) = self.saving.save.is_due(now).then(|| self.state_to_save(now)).flatten() {
             self.saving.save = NextRun::Ordered;
-            outputs.push(Output::Chore(Chore::Save(order)));
+            outputs.push(Output::Housekeeping(Housekeeping::Save(order)));
         }
         if self.saving.mend.is_due(now) && !self.has_whole_log() {
             let has_more = std::mem::take(&mut self.saving.has_more_chapters);
             self.saving.mend = NextRun::Ordered;
-            outputs.push(Output::Chore(Chore::Mend(self.saving.lacking.take().filter(|_| !has_more))));
+            outputs.push(Output::Housekeeping(Housekeeping::Mend(self.saving.lacking.take().filter(|_| !has_more))));
         }
         let erased = self.model.chapters().erased_upto().map(|(_, last)| last).unwrap_or_default();
         let covers_old = self.model.accounts().do_old_events_expire();
@@ -132,7 +132,7 @@ impl Node {
         if let Some((newest, ..)) = due.filter(|_| self.saving.tidied != due) {
             self.saving.tidied = due;
             let views = self.views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-            outputs.push(Output::Chore(Chore::Tidy(newest, Box::new(views.forgotten()))));
+            outputs.push(Output::Housekeeping(Housekeeping::Tidy(newest, Box::new(views.forgotten()))));
         }
         let disputed = self.model.chapters().states.disputed(self.identity.host);
         if std::mem::replace(&mut self.saving.disputed, disputed) != disputed {

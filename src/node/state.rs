@@ -31,7 +31,7 @@ use crate::{HaltReason, Input};
 
 /// Background work on saved states and old chapters.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Chore {
+pub enum Housekeeping {
     /// Make sure that there is a state at or behind a chapter; answered by [`Input::Saved`].
     Save(SaveOrder),
     /// Turn older states than this one into states of the past; there is no answer.
@@ -56,7 +56,7 @@ pub struct SaveOrder {
 
 /// What a chore has led to.
 #[derive(Debug)]
-pub struct Done {
+pub struct HousekeepingResult {
     /// The answer for the node.
     pub answer: Option<Input>,
     /// What went wrong.
@@ -64,7 +64,7 @@ pub struct Done {
 }
 
 /// What a chore works with.
-pub struct Tools<'a, D: Disk> {
+pub struct HousekeepingContext<'a, D: Disk> {
     /// The host's log.
     pub history: &'a History<D>,
     /// The other hosts.
@@ -75,22 +75,22 @@ pub struct Tools<'a, D: Disk> {
     pub pause: &'a mut dyn FnMut(),
 }
 
-impl Chore {
+impl Housekeeping {
     /// Does it.
-    pub fn work<D: Disk>(&self, tools: &mut Tools<'_, D>) -> Done {
+    pub fn work<D: Disk>(&self, context: &mut HousekeepingContext<'_, D>) -> HousekeepingResult {
         match self {
             Self::Save(order) => {
-                let saved = save(tools, order)
+                let saved = save(context, order)
                     .with_context(|| format!("save the state of chapter {}", order.chapter));
-                Done { answer: Some(Input::Saved(saved.as_ref().ok().copied())), result: saved.map(drop) }
+                HousekeepingResult { answer: Some(Input::Saved(saved.as_ref().ok().copied())), result: saved.map(drop) }
             }
             Self::Tidy(newest, forgotten) => {
-                let tidied = tidy(tools.history, *newest, forgotten, Rewrite::All);
-                Done { answer: None, result: tidied.context("erase from older saved states") }
+                let tidied = tidy(context.history, *newest, forgotten, Rewrite::All);
+                HousekeepingResult { answer: None, result: tidied.context("erase from older saved states") }
             }
             Self::Mend(only) => {
-                let (mended, result) = repair::mend(tools.history, only.as_deref(), tools.donors);
-                Done { answer: Some(Input::Mended(mended)), result }
+                let (mended, result) = repair::mend(context.history, only.as_deref(), context.donors);
+                HousekeepingResult { answer: Some(Input::Mended(mended)), result }
             }
         }
     }
@@ -226,34 +226,34 @@ fn write_as<D: Disk>(
     installed.inspect_err(|_| drop(state::unstage(disk, data))).map(|()| header)
 }
 
-fn save<D: Disk>(tools: &mut Tools<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
+fn save<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
     let SaveOrder { chapter, last: _, durable, agreed } = *order;
     if let Some(hash) = agreed {
         let name = Name { chapter, is_past: false };
-        let fetched = tools.donors.each().find_map(|mut donor| {
-            fetch::state(tools.history, &mut *donor, name, &|header| header.hash == hash).ok()
+        let fetched = context.donors.each().find_map(|mut donor| {
+            fetch::state(context.history, &mut *donor, name, &|header| header.hash == hash).ok()
         });
         return fetched.map(|(header, _)| header).context("no other host gave the state on which they agree");
     }
-    save_own(tools, order).or_else(|error| {
+    save_own(context, order).or_else(|error| {
         // The entries before it may have expired, or lie in chapters that are not here yet.
-        let is_given = fetch::state_of_a_voter(tools.history, tools.donors, durable).is_some();
-        if is_given { save_own(tools, order) } else { Err(error) }
+        let is_given = fetch::state_of_a_voter(context.history, context.donors, durable).is_some();
+        if is_given { save_own(context, order) } else { Err(error) }
     })
 }
 
-fn save_own<D: Disk>(tools: &mut Tools<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
-    let (history, SaveOrder { chapter, last, durable, agreed: _ }) = (tools.history, *order);
+fn save_own<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
+    let (history, SaveOrder { chapter, last, durable, agreed: _ }) = (context.history, *order);
     let (disk, data) = history.place();
     let is_sound = |header: &Header| Reader::open(disk, data, header.name).and_then(Reader::check).is_ok();
     let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
     if let Some(header) = headers(history.place()).into_iter().rev().filter(will_do).find(is_sound) {
         return Ok(header);
     }
-    let mut folded = ahead_of(history, &Folded::default(), last, tools.held).unwrap_or_default();
+    let mut folded = ahead_of(history, &Folded::default(), last, context.held).unwrap_or_default();
     let upto = last;
     #[cfg(bug = "state_lacks_entry")]
     let upto = LogIndex::new(upto.get() - u64::from(log_format::planted::is_on("state_lacks_entry")));
-    fold(history, &mut folded, upto, &mut |_| (tools.pause)())?;
+    fold(history, &mut folded, upto, &mut |_| (context.pause)())?;
     write(history, &folded, Name { chapter, is_past: false }, last)
 }

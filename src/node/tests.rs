@@ -584,7 +584,7 @@ impl Host {
             | Output::Seal(_)
             | Output::Count(_)
             | Output::Erase(_)
-            | Output::Chore(_)
+            | Output::Housekeeping(_)
             | Output::Disputed(_)
             | Output::Retire { .. }
             | Output::Fetch(_)

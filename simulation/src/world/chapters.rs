@@ -96,7 +96,7 @@ impl World {
 
     pub(super) fn chapter_worker_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         self.meet(id);
-        let has_chore = self.hosts.get(&id).is_some_and(|host| host.chapter_worker.has_chore());
+        let has_chore = self.hosts.get(&id).is_some_and(|host| host.chapter_worker.has_housekeeping());
         let mut others = if has_chore { self.others(id) } else { Others::default() };
         others.0.retain(|other| self.is_connected(id, other.host));
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };

@@ -67,7 +67,7 @@ impl World {
             Output::Seal(order) => self.order_chapters(id, ChapterOrder::Seal(Box::new(order))),
             Output::Count(order) => self.order_chapters(id, ChapterOrder::Count(order)),
             Output::Fetch(order) => self.order_chapters(id, ChapterOrder::Fetch(order)),
-            Output::Chore(chore) => self.order_chapters(id, ChapterOrder::Chore(chore)),
+            Output::Housekeeping(housekeeping) => self.order_chapters(id, ChapterOrder::Chore(housekeeping)),
             Output::Erase(order) => self.order_erasure(id, order),
             Output::Plan { plan, upto: _ } => {
                 self.hosts.get_mut(&id).into_iter().for_each(|host| host.converge(&plan))

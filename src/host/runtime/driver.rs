@@ -211,7 +211,7 @@ impl Driver {
                 self.outlets.chapters.give(ChapterJob::Erase(order));
             }
             Output::Fetch(order) => self.outlets.chapters.give(ChapterJob::Fetch(order)),
-            Output::Chore(chore) => self.outlets.chapters.give(ChapterJob::Chore(chore)),
+            Output::Housekeeping(housekeeping) => self.outlets.chapters.give(ChapterJob::Chore(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.outlets.writer.leave_behind(erased);

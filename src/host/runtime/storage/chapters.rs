@@ -21,7 +21,7 @@ use log_format::ids::HostId;
 use log_format::seal::Seal;
 use node::seal::fetch::{Donor, FetchOrder, Fetcher};
 use node::seal::repair::Donors;
-use node::state::{Chore, Done, SaveOrder, Tools};
+use node::state::{Housekeeping, HousekeepingResult, SaveOrder, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder, seal};
 use tokio::runtime::Handle;
 
@@ -48,7 +48,7 @@ pub(crate) enum ChapterJob {
     /// Fetch what a snapshot stands for.
     Fetch(FetchOrder),
     /// Work on saved states or old chapters.
-    Chore(Chore),
+    Chore(Housekeeping),
 }
 
 /// Sends jobs to the thread. Few wait at once: one of each kind, and an erasure for each retention
@@ -150,37 +150,37 @@ impl ChapterWorker {
                 }
                 self.host.inbox.answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
-            ChapterJob::Chore(chore) => self.do_chore(chore),
+            ChapterJob::Chore(housekeeping) => self.do_housekeeping(housekeeping),
         }
         Ok(())
     }
 
     /// The node orders a chore again if it fails.
-    fn do_chore(&self, chore: &Chore) {
-        if matches!(chore, Chore::Mend(None)) {
+    fn do_housekeeping(&self, housekeeping: &Housekeeping) {
+        if matches!(housekeeping, Housekeeping::Mend(None)) {
             self.count_awaited();
         }
         let held = self.host.views().attacks.parts();
         let donors = &mut Others { worker: self, first: None };
-        let Done { answer, result } =
-            chore.work(&mut Tools { history: &self.history, donors, held: &held, pause: &mut gently() });
-        if matches!(chore, Chore::Mend(_)) {
+        let HousekeepingResult { answer, result } =
+            housekeeping.work(&mut HousekeepingContext { history: &self.history, donors, held: &held, pause: &mut gently() });
+        if matches!(housekeeping, Housekeeping::Mend(_)) {
             self.count_awaited();
         }
         let trouble = result.err().map(|error| format!("{error:#}"));
-        match (&trouble, chore) {
+        match (&trouble, housekeeping) {
             (Some(error), _) => tracing::warn!(error, "work on the log failed"),
-            (None, Chore::Save(SaveOrder { chapter, agreed: Some(_), .. })) => {
+            (None, Housekeeping::Save(SaveOrder { chapter, agreed: Some(_), .. })) => {
                 tracing::error!(%chapter, "DIVERGED: this host's saved state differed from the others'; it now has theirs");
                 self.checkpoints.rebuild(&self.host.state);
             }
-            (None, Chore::Save(order)) => tracing::debug!(chapter = %order.chapter, "the state is saved"),
-            (None, Chore::Tidy(..) | Chore::Mend(_)) => {}
+            (None, Housekeeping::Save(order)) => tracing::debug!(chapter = %order.chapter, "the state is saved"),
+            (None, Housekeeping::Tidy(..) | Housekeeping::Mend(_)) => {}
         }
-        let kind = match chore {
-            Chore::Save(_) => "save",
-            Chore::Tidy(..) => "tidy",
-            Chore::Mend(_) => "mend",
+        let kind = match housekeeping {
+            Housekeeping::Save(_) => "save",
+            Housekeeping::Tidy(..) => "tidy",
+            Housekeeping::Mend(_) => "mend",
         };
         self.host.state.note_log_trouble(kind, trouble);
         answer.into_iter().for_each(|answer| self.host.inbox.answer(answer));
