@@ -9,7 +9,7 @@
 
 mod answer;
 mod blocked;
-mod charge;
+mod detection;
 pub(crate) mod coverage;
 mod credentials;
 mod delayed_checks;

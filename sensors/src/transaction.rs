@@ -14,7 +14,7 @@ use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 use sip::Message;
 
-use crate::detect::{Attempt, Cover, Judgement};
+use crate::detect::{Attempt, Masking, AttemptOutcome};
 use crate::keyed::{Hashed, Key, Purpose};
 use crate::table::{Fill, Table};
 
@@ -100,7 +100,7 @@ struct Transaction {
 impl Transaction {
     fn unanswered(&self) -> Option<Unanswered> {
         let Self { path, attempt, started: since, .. } = *self;
-        let is_open = attempt.is_watched && attempt.cover != Cover::Counted && !self.is_counted;
+        let is_open = attempt.is_watched && attempt.masking != Masking::Counted && !self.is_counted;
         (is_open && !self.has_response).then_some(Unanswered { path, attempt, since })
     }
 }
@@ -137,11 +137,11 @@ impl Transactions {
             (started, is_registered) = (other.started.max(now), other.is_registered);
             let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);
             let is_repeated =
-                before.fingerprint == attempt.fingerprint && is_same_account && before.cover == attempt.cover;
+                before.fingerprint == attempt.fingerprint && is_same_account && before.masking == attempt.masking;
             if is_repeated && (is_waiting || !is_registered) {
                 return None;
             }
-            if (is_waiting || is_registered) && (!is_same_account || before.cover == Cover::SameBranch) {
+            if (is_waiting || is_registered) && (!is_same_account || before.masking == Masking::SameBranch) {
                 attempt = attempt.beside(&before, secret);
             }
             pending = other.pending.saturating_add(1);
@@ -205,8 +205,8 @@ impl Transactions {
         let is_late = kind == AttackKind::Register
             && !transaction.has_response
             && OVERLOADED.0 <= now.since(transaction.started);
-        if transaction.is_counted && attempt.cover == Cover::None {
-            attempt.cover = Cover::Counted;
+        if transaction.is_counted && attempt.masking == Masking::None {
+            attempt.masking = Masking::Counted;
         }
         if kind == AttackKind::Register && (200..300).contains(&status) {
             (transaction.is_registered, transaction.started) = (true, now.after(LATE_TIMER));
@@ -225,14 +225,14 @@ impl Transactions {
     /// Notes what a response meant. An attempt waits until it is accepted or rejected: any other
     /// response may be that to another request with the same branch. An accepted one succeeds again
     /// if it is sent again.
-    pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, judgement: Judgement) {
+    pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, attempt_outcome: AttemptOutcome) {
         let table = &mut self.waiting(kind).table;
         let Some(Some(transaction)) = table.get_mut(&key) else { return };
         transaction.has_response = true;
-        if matches!(judgement, Judgement::Success | Judgement::Strike(..)) {
+        if matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::Strike(..)) {
             transaction.pending = transaction.pending.saturating_sub(1);
         }
-        if judgement == Judgement::Success && transaction.pending == 0 && !transaction.is_registered {
+        if attempt_outcome == AttemptOutcome::Success && transaction.pending == 0 && !transaction.is_registered {
             table.remove(&key);
         }
     }

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::{fs, thread};
 
 use simulation::bugs;
-use simulation::sequences::{Check, Excuse, Stored, draw, judge, shrink};
+use simulation::sequences::{Check, Exemption, Stored, draw, judge, shrink};
 
 use crate::{Arguments, commit};
 
@@ -24,7 +24,7 @@ struct Tally {
     steps: usize,
     findings: BTreeMap<Check, u64>,
     /// How many seeds have needed each excuse, in all and for each check.
-    exemptions: BTreeMap<Excuse, (u64, BTreeMap<Check, u64>)>,
+    exemptions: BTreeMap<Exemption, (u64, BTreeMap<Check, u64>)>,
     /// The shortened sequences that were printed, without their names and numbers.
     shown: BTreeSet<(Check, String)>,
 }
@@ -44,7 +44,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let Tally { done, failed, steps, findings, exemptions, .. } =
         tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     findings.iter().for_each(|(check, seeds)| println!("rule {}, {check:?}: {seeds} seeds", check.rule()));
-    for (exemption, text) in Excuse::ALL {
+    for (exemption, text) in Exemption::ALL {
         let (seeds, checks) = exemptions.get(exemption).cloned().unwrap_or_default();
         println!("excused in {seeds:>4} seeds: {text} {checks:?}");
     }

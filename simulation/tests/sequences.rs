@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, Excuse, Stored, Verdict, draw, every_step, in_order, judge, judge_without_agents,
+    COMMANDS, Check, Exemption, Stored, Verdict, draw, every_step, in_order, judge, judge_without_agents,
     judge_without_fence, shrink,
 };
 
@@ -51,7 +51,7 @@ fn an_exemption_is_counted_only_where_a_check_needs_it() {
     assert_eq!(judge(&in_order(&["create", "stall_ceph"], 1)).exemptions, [].into());
     let mut all = (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
     assert!(
-        all.any(|own| own.get(&Excuse::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
+        all.any(|own| own.get(&Exemption::HostAway).is_some_and(|checks| checks.contains(&Check::StaysOff)))
     );
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct Attempt {
     /// It counts as rejected unless the victim shows that it has got past the check.
     pub(crate) is_watched: bool,
     /// What the sender has done to hide the response.
-    pub(crate) cover: Cover,
+    pub(crate) masking: Masking,
     /// It is a call of a named user to a foreign number.
     pub(crate) calls_abroad: bool,
     pub(crate) agent: AgentId,
@@ -47,7 +47,7 @@ pub(crate) struct Attempt {
 
 /// Why the response to an attempt may not tell what became of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Cover {
+pub(crate) enum Masking {
     None,
     /// It counts as rejected until it succeeds: the response is overdue, or its Via is such that
     /// the response may not be found.
@@ -96,7 +96,7 @@ impl Attempt {
             name: Name { user: 0, login: 0, ..self.name },
             is_reused: false,
             may_have_valid_nonce: true,
-            cover: Cover::SameBranch,
+            masking: Masking::SameBranch,
             ..self
         }
     }
@@ -159,7 +159,7 @@ pub(crate) struct Answer {
 
 /// What a response means for the source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Judgement {
+pub(crate) enum AttemptOutcome {
     /// Nothing.
     Neutral,
     /// The victim checked the credentials, and they were right.
@@ -167,7 +167,7 @@ pub(crate) enum Judgement {
     /// The request got past the victim's check, if there was one.
     Passed,
     /// The credentials were rejected.
-    Strike(Strength, Doubt),
+    Strike(Strength, Ambiguity),
 }
 
 /// Weight of a strike.
@@ -184,7 +184,7 @@ pub(crate) enum Strength {
 /// Why a rejection may not have been about the password. The sender chooses most of these, so none
 /// of them excuses a guess: they only delay the verdict, or spare a working account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Doubt {
+pub(crate) enum Ambiguity {
     None,
     /// The victim did not send the nonce lately. Asterisk checks the password all the same.
     OldNonce,
@@ -203,40 +203,40 @@ pub(crate) enum Doubt {
 ///
 /// Outside REGISTER, only a request that the victim challenged can succeed. A PBX answers any
 /// OPTIONS, and calls to its public numbers, with 200 whatever the credentials are.
-pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) -> Judgement {
+pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) -> AttemptOutcome {
     let is_registration = attempt.kind == AttackKind::Register;
     let is_unknown = attempt.credentials == CredentialState::Unknown;
     let is_checked = attempt.is_challenged && !is_unknown && attempt.kind != AttackKind::Options;
-    let doubt = match answer.status {
-        status if attempt.cover == Cover::SameBranch && !matches!(status, 401 | 403 | 407) => {
-            return Judgement::Neutral;
+    let ambiguity = match answer.status {
+        status if attempt.masking == Masking::SameBranch && !matches!(status, 401 | 403 | 407) => {
+            return AttemptOutcome::Neutral;
         }
-        200..=299 if is_registration || is_checked => return Judgement::Success,
-        401 | 407 if answer.is_stale => return Judgement::Neutral,
-        401 | 407 if !attempt.realms.has(realm()) => Doubt::OtherRealm,
-        401 | 407 if is_unknown => Doubt::OldNonce,
-        401 | 407 if attempt.is_reused && !is_registration => Doubt::Call,
-        401 | 407 => Doubt::None,
-        403 | 404 | 604 if is_registration => Doubt::None,
-        403 => Doubt::Call,
+        200..=299 if is_registration || is_checked => return AttemptOutcome::Success,
+        401 | 407 if answer.is_stale => return AttemptOutcome::Neutral,
+        401 | 407 if !attempt.realms.has(realm()) => Ambiguity::OtherRealm,
+        401 | 407 if is_unknown => Ambiguity::OldNonce,
+        401 | 407 if attempt.is_reused && !is_registration => Ambiguity::Call,
+        401 | 407 => Ambiguity::None,
+        403 | 404 | 604 if is_registration => Ambiguity::None,
+        403 => Ambiguity::Call,
         // These follow a right password: another registrar, or a longer interval.
-        300..=399 | 423 if is_registration => return Judgement::Neutral,
-        400.. if is_registration && attempt.is_watched => Doubt::Unsaid,
-        400 | 500..=599 | 603 if attempt.is_watched => Doubt::Unsaid,
+        300..=399 | 423 if is_registration => return AttemptOutcome::Neutral,
+        400.. if is_registration && attempt.is_watched => Ambiguity::Unsaid,
+        400 | 500..=599 | 603 if attempt.is_watched => Ambiguity::Unsaid,
         // What a server answers after its check. Other errors may come before it.
         200..=399 | 404 | 408 | 410 | 480 | 484..=489 | 503 | 600..=606 if !is_registration => {
-            return Judgement::Passed;
+            return AttemptOutcome::Passed;
         }
-        _ => return Judgement::Neutral,
+        _ => return AttemptOutcome::Neutral,
     };
-    Judgement::Strike(attempt.strength(), doubt)
+    AttemptOutcome::Strike(attempt.strength(), ambiguity)
 }
 
 #[cfg(test)]
 mod tests {
     use AttackKind::{Invite, Options, Other, Register};
     use CredentialState::{Echoed, Shared, Unknown};
-    use Judgement::{Neutral, Passed, Strike, Success};
+    use AttemptOutcome::{Neutral, Passed, Strike, Success};
     use Strength::{Proven, Unproven};
 
     use super::*;
@@ -258,32 +258,32 @@ mod tests {
             may_have_valid_nonce: true,
             is_challenged: true,
             is_watched: false,
-            cover: Cover::None,
+            masking: Masking::None,
             calls_abroad: false,
             agent: AgentId::default(),
         }
     }
 
-    fn judged(attempt: Attempt, status: u16) -> Judgement {
+    fn judged(attempt: Attempt, status: u16) -> AttemptOutcome {
         judge(&attempt, Answer { status, is_stale: false }, || 1)
     }
 
     #[test]
     fn responses_are_judged_as_the_truth_table_says() {
         for (kind, credentials, statuses, expected) in [
-            (Register, Echoed, &[401, 407, 403, 404, 604][..], Strike(Proven, Doubt::None)),
-            (Register, Shared, &[401, 407, 403], Strike(Unproven, Doubt::None)),
-            (Register, Unknown, &[401, 407], Strike(Unproven, Doubt::OldNonce)),
-            (Register, Unknown, &[403, 404, 604], Strike(Unproven, Doubt::None)),
+            (Register, Echoed, &[401, 407, 403, 404, 604][..], Strike(Proven, Ambiguity::None)),
+            (Register, Shared, &[401, 407, 403], Strike(Unproven, Ambiguity::None)),
+            (Register, Unknown, &[401, 407], Strike(Unproven, Ambiguity::OldNonce)),
+            (Register, Unknown, &[403, 404, 604], Strike(Unproven, Ambiguity::None)),
             (Register, Unknown, &[200, 202], Success),
             (Register, Echoed, &[302, 400, 420, 423, 480, 486, 500, 503, 603], Neutral),
-            (Invite, Echoed, &[401, 407], Strike(Proven, Doubt::None)),
-            (Invite, Echoed, &[403], Strike(Proven, Doubt::Call)),
+            (Invite, Echoed, &[401, 407], Strike(Proven, Ambiguity::None)),
+            (Invite, Echoed, &[403], Strike(Proven, Ambiguity::Call)),
             (Invite, Echoed, &[200], Success),
             (Invite, Echoed, &[302, 404, 480, 486, 487, 603], Passed),
             (Invite, Echoed, &[400, 405, 420, 481, 483, 500], Neutral),
             (Invite, Unknown, &[200], Passed),
-            (Other, Unknown, &[401], Strike(Unproven, Doubt::OldNonce)),
+            (Other, Unknown, &[401], Strike(Unproven, Ambiguity::OldNonce)),
             (Options, Echoed, &[200], Passed),
         ] {
             for status in statuses {
@@ -295,12 +295,12 @@ mod tests {
     #[test]
     fn nothing_that_the_sender_chooses_makes_a_rejection_neutral() {
         let call = attempt(Invite, Echoed);
-        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), Strike(Proven, Doubt::Call));
+        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), Strike(Proven, Ambiguity::Call));
         let with = |realms| judged(Attempt { realms, ..call }, 407);
-        assert_eq!(with(Realms::of(2)), Strike(Proven, Doubt::OtherRealm));
-        assert_eq!(with(Realms::of(2).and(1)), Strike(Proven, Doubt::None));
-        assert_eq!(with(Realms::of(1).and(2).and(1)), Strike(Proven, Doubt::None));
-        assert_eq!(with(Realms::of(2).and(3).and(4)), Strike(Proven, Doubt::None));
+        assert_eq!(with(Realms::of(2)), Strike(Proven, Ambiguity::OtherRealm));
+        assert_eq!(with(Realms::of(2).and(1)), Strike(Proven, Ambiguity::None));
+        assert_eq!(with(Realms::of(1).and(2).and(1)), Strike(Proven, Ambiguity::None));
+        assert_eq!(with(Realms::of(2).and(3).and(4)), Strike(Proven, Ambiguity::None));
         assert_eq!(judge(&call, Answer { status: 407, is_stale: true }, || 1), Neutral, "the server says so");
     }
 
@@ -310,7 +310,7 @@ mod tests {
         for status in [400, 500, 503, 603] {
             assert_eq!(
                 [Register, Invite].map(|kind| watched(kind, status)),
-                [Strike(Proven, Doubt::Unsaid); 2]
+                [Strike(Proven, Ambiguity::Unsaid); 2]
             );
         }
         assert_eq!([302, 423].map(|status| watched(Register, status)), [Neutral; 2]);

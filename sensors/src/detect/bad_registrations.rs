@@ -9,13 +9,13 @@ use std::net::IpAddr;
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
-use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, Triggered, Weighing};
+use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, Triggered, BudgetCheck};
 use super::crowds::TOGETHER;
 use super::deltas::{Deltas, Rejection};
 use super::meter::Sliding;
 use super::office::Port;
 use super::strikes::{Pace, Span, Strike, Striker};
-use super::{Doubt, Strength, Subject};
+use super::{Ambiguity, Strength, Subject};
 use crate::keyed::Key;
 use crate::policy::{Policy, SystemRules};
 use crate::table::{Fill, Table};
@@ -100,7 +100,7 @@ impl BadRegistrations {
 
     /// Takes the rules of the system at which the next strike happens. The cluster sums strikes by
     /// its own limit, so those at a system that judges them otherwise stay on this host.
-    pub(crate) fn aim_at(&mut self, system: Option<&SystemRules>) {
+    pub(crate) fn use_rules_of(&mut self, system: Option<&SystemRules>) {
         self.own_limit =
             system.and_then(|own| own.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
         let has_mode =
@@ -129,8 +129,8 @@ impl BadRegistrations {
         if is_new && facts.may_have_valid_nonce {
             striker.note_valid_nonce();
         }
-        let weighing = Weighing { striker, strike, limits, facts };
-        let (triggered, pace) = (weighing.weigh(&is_on), striker.pace(strike.account));
+        let budget_check = BudgetCheck { striker, strike, limits, facts };
+        let (triggered, pace) = (budget_check.weigh(&is_on), striker.pace(strike.account));
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
         let closes_stale_ports =
             !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
@@ -139,7 +139,7 @@ impl BadRegistrations {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
             is_new,
-            waits: triggered.is_some_and(|triggered| weighing.may_wait(triggered.rule)),
+            waits: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
             may_be_forged: recent.is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
             failures: striker.sum(ALL, Span::Day, strike.at).all(),
@@ -148,11 +148,11 @@ impl BadRegistrations {
         };
         // The leader's sum and the budgets of networks block whole addresses, so they get only
         // strikes that could here.
-        if facts.is_known || !is_new || outcome.waits || weighing.are_stale_devices(Span::Minute) {
+        if facts.is_known || !is_new || outcome.waits || budget_check.are_stale_devices(Span::Minute) {
             return Some(outcome);
         }
-        let is_doubtful = matches!(strike.doubt, Doubt::Unsaid | Doubt::Barred)
-            || (strike.doubt != Doubt::None && !strike.is_repeated());
+        let is_doubtful = matches!(strike.ambiguity, Ambiguity::Unsaid | Ambiguity::Barred)
+            || (strike.ambiguity != Ambiguity::None && !strike.is_repeated());
         let strength = if is_doubtful { Strength::Weak } else { strike.strength };
         if self.is_shared {
             self.deltas.push(Rejection { source, message: strike.message, strength }, victim, strike.at);

@@ -41,7 +41,7 @@ fn wrong(account: u64, milliseconds: u64) -> Strike {
         name: account as u32,
         port: 5060,
         strength: Strength::Proven,
-        doubt: Doubt::None,
+        ambiguity: Ambiguity::None,
         is_connected: false,
         is_at_phone: false,
         is_in_use: false,
@@ -208,14 +208,14 @@ fn the_strikes_of_a_source_with_standing_never_reach_the_leader() {
 
 #[test]
 fn the_first_failures_of_many_accounts_wait_within_a_bound() {
-    let crowd = |doubt, accounts| {
-        let strength = if doubt == Doubt::OldNonce { Strength::Unproven } else { Strength::Proven };
-        let strikes = (0..100).map(|iteration| Strike { doubt, strength, ..wrong(iteration % accounts, iteration * 50) });
-        verdicts(SourceFacts { is_registration: doubt != Doubt::Call, ..UNKNOWN_SOURCE }, strikes)[0].0
+    let crowd = |ambiguity, accounts| {
+        let strength = if ambiguity == Ambiguity::OldNonce { Strength::Unproven } else { Strength::Proven };
+        let strikes = (0..100).map(|iteration| Strike { ambiguity, strength, ..wrong(iteration % accounts, iteration * 50) });
+        verdicts(SourceFacts { is_registration: ambiguity != Ambiguity::Call, ..UNKNOWN_SOURCE }, strikes)[0].0
     };
-    assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Doubt::None, accounts)), [10, 11, 21, 21]);
-    assert_eq!([1, 4, 11, 100].map(|accounts| crowd(Doubt::OldNonce, accounts)), [10, 10, 12, 30]);
-    assert_eq!([4, 100].map(|accounts| crowd(Doubt::Call, accounts)), [10, 11]);
+    assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Ambiguity::None, accounts)), [10, 11, 21, 21]);
+    assert_eq!([1, 4, 11, 100].map(|accounts| crowd(Ambiguity::OldNonce, accounts)), [10, 10, 12, 30]);
+    assert_eq!([4, 100].map(|accounts| crowd(Ambiguity::Call, accounts)), [10, 11]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ use log_format::event::{Evidence, Rule, Sanction, Scope};
 use super::office::Port;
 use super::protected::Neighbours;
 use super::strikes::{NAMES, Pace, Span, Strike, Striker, Sum};
-use super::{Doubt, Strength};
+use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
 /// Highest limit of the first rule.
@@ -103,14 +103,14 @@ pub(crate) struct Triggered {
 }
 
 /// The strikes of a source after a new one, against its budget.
-pub(super) struct Weighing<'a> {
+pub(super) struct BudgetCheck<'a> {
     pub(super) striker: &'a Striker,
     pub(super) strike: Strike,
     pub(super) limits: Limits,
     pub(super) facts: SourceFacts,
 }
 
-impl Weighing<'_> {
+impl BudgetCheck<'_> {
     /// The rule with the hardest consequence; of equal ones, the first.
     pub(super) fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
         // One account in use that fails all day long is a phone with an old password.
@@ -152,7 +152,7 @@ impl Weighing<'_> {
             // that of an office whose phones are still to come.
             true if is_lenient => return None,
             true => (striker.whole(), Sanction::SoftBlock),
-            false if span == Span::Minute && (strike.doubt == Doubt::Unsaid || self.may_be_gateway()) => {
+            false if span == Span::Minute && (strike.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) => {
                 (striker.whole(), Sanction::SoftBlock)
             }
             false => (striker.whole(), Sanction::Permanent),
@@ -163,7 +163,7 @@ impl Weighing<'_> {
     /// Whether the strikes are the first ones of many registrations at one SIP port.
     fn may_be_gateway(&self) -> bool {
         let is_first_here = |strike: &Strike| {
-            !strike.is_repeated() && strike.port == self.strike.port && strike.doubt == Doubt::None
+            !strike.is_repeated() && strike.port == self.strike.port && strike.ambiguity == Ambiguity::None
         };
         self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use log_format::event::Rule;
 
-use super::budgets::{ALL, LENIENCE, Weighing};
+use super::budgets::{ALL, LENIENCE, BudgetCheck};
 use super::strikes::{NAMES, Pace, Span, Strike};
-use super::{Doubt, Strength};
+use super::{Ambiguity, Strength};
 
 /// So many failures of different accounts may be those of phones that start together.
 const CROWD: usize = 5;
@@ -30,7 +30,7 @@ const AT_ONCE: u32 = TOGETHER * LENIENCE;
 /// expired nonces: a system refuses those whatever the password is, so they tell a guesser nothing.
 const OFFICE_AT_ONCE: u32 = 50;
 
-impl Weighing<'_> {
+impl BudgetCheck<'_> {
     /// Whether the verdict of this rule should wait for a success.
     pub(super) fn may_wait(&self, rule: Rule) -> bool {
         let is_unknown_source = !self.facts.is_known;
@@ -69,7 +69,7 @@ impl Weighing<'_> {
         let Self { strike, facts, .. } = *self;
         let (since, count) = self.striker.run();
         let factor = if strike.is_in_use || facts.is_system_new { OFFICE_AT_ONCE } else { AT_ONCE };
-        let is_wrong_password = strike.doubt == Doubt::OldNonce && facts.checks_old_nonces;
+        let is_wrong_password = strike.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
         strike.is_step()
             && !is_wrong_password
             && strike.at.since(since) < ROUND_TRIP

@@ -36,6 +36,6 @@ pub(crate) mod visibility;
 pub(crate) mod walks;
 
 pub(crate) use attempt::{
-    Answer, Attempt, Cover, CredentialState, Doubt, Judgement, Name, Realms, Strength, judge,
+    Answer, Attempt, Masking, CredentialState, Ambiguity, AttemptOutcome, Name, Realms, Strength, judge,
 };
 pub(crate) use subject::Subject;

@@ -166,7 +166,7 @@ impl Office {
     }
 
     /// Notes a success. Returns whether the phone is new.
-    pub(super) fn meet(&mut self, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
+    pub(super) fn add_phone(&mut self, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         if let Ok(place) = self.place(socket, name.user)
             && let Some(known) = self.phones.get_mut(place)
         {
@@ -367,7 +367,7 @@ mod tests {
         let mut office = Office::default();
         let mut is_spared = |iteration: u16, second: u64| {
             let now = Timestamp::ZERO.after(Duration::from_secs(second));
-            office.meet((0, iteration), name, Kind::Connection, seconds(now));
+            office.add_phone((0, iteration), name, Kind::Connection, seconds(now));
             office.hang_up((0, iteration), seconds(now));
             office.spares_return((0, 10_000 + iteration), name, now)
         };

@@ -56,7 +56,7 @@ pub(crate) enum Origin {
 
 /// What a server does to the outside.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Offence {
+pub(crate) enum OutgoingAttack {
     /// Rejected registrations, each sooner after the last of its account than a device retries.
     Guessing,
     /// Different users that are refused or challenged.
@@ -65,7 +65,7 @@ pub(crate) enum Offence {
     Scan,
 }
 
-impl Offence {
+impl OutgoingAttack {
     /// The rule under which the offence is reported.
     pub(crate) const fn rule(self) -> Rule {
         match self {
@@ -106,7 +106,7 @@ struct Count {
 /// The rules and their counters.
 pub(crate) struct Outgoing {
     key: Key,
-    counts: Table<(Sender, Offence), Count>,
+    counts: Table<(Sender, OutgoingAttack), Count>,
     requests: Table<u64, Request, Hashed>,
     /// Pairs of source and destination, each with its sender until the destination has responded.
     destinations: Table<(IpAddr, IpAddr), Option<Sender>>,
@@ -137,7 +137,7 @@ impl Outgoing {
             return false;
         }
         self.destinations.insert(pair, Some(request.sender));
-        self.add(request.sender, Offence::Scan, now)
+        self.add(request.sender, OutgoingAttack::Scan, now)
     }
 
     /// Notes a final response. Returns its request, if the sender has reached the limit of an
@@ -147,12 +147,12 @@ impl Outgoing {
         (path, branch): (Path, &[u8]),
         answer: Answer,
         now: Timestamp,
-    ) -> Option<(Request, Offence)> {
+    ) -> Option<(Request, OutgoingAttack)> {
         let request = self.requests.remove(&self.hash(path, branch))?;
         let Request { sender, kind, user, has_credentials, .. } = request;
         let pair = (path.source, path.victim);
         if let Some(asking) = self.destinations.get_mut(&pair).and_then(Option::take)
-            && let Some(count) = self.counts.get_mut(&(asking, Offence::Scan))
+            && let Some(count) = self.counts.get_mut(&(asking, OutgoingAttack::Scan))
         {
             count.sum.take_back(1);
         }
@@ -168,7 +168,7 @@ impl Outgoing {
         }
         let is_guess = is_registration && has_credentials && self.repeats(path, (user, true), RETRY, now);
         let is_new_user = !self.repeats(path, (user, false), USER_LASTS, now);
-        [(is_guess, Offence::Guessing), (is_new_user, Offence::Enumeration)].into_iter().find_map(
+        [(is_guess, OutgoingAttack::Guessing), (is_new_user, OutgoingAttack::Enumeration)].into_iter().find_map(
             |(counts, offence)| (counts && self.add(sender, offence, now)).then_some((request, offence)),
         )
     }
@@ -177,7 +177,7 @@ impl Outgoing {
     /// starts sends all its requests before the first response. Returns the count to report.
     pub(crate) fn confirm(
         &mut self,
-        (sender, offence): (Sender, Offence),
+        (sender, offence): (Sender, OutgoingAttack),
         path: Path,
         now: Timestamp,
     ) -> Option<u32> {
@@ -186,13 +186,13 @@ impl Outgoing {
         let (sum, is_reported) = (count.sum.sum(limit.within, now), now.after(CHECKED) < count.quiet_until);
         let is_confirmed = !is_reported
             && match offence {
-                Offence::Guessing => true,
-                Offence::Enumeration => !is_accepted,
-                Offence::Scan => limit.count <= sum,
+                OutgoingAttack::Guessing => true,
+                OutgoingAttack::Enumeration => !is_accepted,
+                OutgoingAttack::Scan => limit.count <= sum,
             };
         if is_confirmed {
             count.quiet_until = now.after(REPORT_EVERY);
-        } else if offence == Offence::Enumeration {
+        } else if offence == OutgoingAttack::Enumeration {
             count.sum = Sliding::default();
         }
         is_confirmed.then_some(sum.max(limit.count))
@@ -200,12 +200,12 @@ impl Outgoing {
 
     /// Whether the server with this address was lately found to scan, or seems to.
     pub(crate) fn is_scanning(&self, address: IpAddr, now: Timestamp) -> bool {
-        let count = self.counts.get(&(Sender { address, origin: Origin::Own }, Offence::Scan));
+        let count = self.counts.get(&(Sender { address, origin: Origin::Own }, OutgoingAttack::Scan));
         count.is_some_and(|count| now < count.quiet_until)
     }
 
     /// Counts an offence. Returns whether it has reached its limit and is to be checked.
-    fn add(&mut self, sender: Sender, offence: Offence, now: Timestamp) -> bool {
+    fn add(&mut self, sender: Sender, offence: OutgoingAttack, now: Timestamp) -> bool {
         let (Some(count), limit) = (self.counts.entry((sender, offence)), offence.limit()) else {
             return false;
         };

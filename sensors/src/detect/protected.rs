@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 use super::callers::Callers;
 use super::meter::seconds;
 use super::office::{Kind, LASTS, Office, Port, Socket};
-use super::{Attempt, CredentialState, Doubt, Name, Subject};
+use super::{Attempt, CredentialState, Ambiguity, Name, Subject};
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
 use crate::transaction::Path;
@@ -91,7 +91,7 @@ pub(crate) struct Neighbours {
 
 /// Why a rejection is no guess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Excuse {
+pub(crate) enum Exemption {
     /// The password was probably right.
     NotThePassword,
     /// The same, unless it is somebody else behind the same port.
@@ -163,7 +163,7 @@ impl Protected {
             return false;
         }
         let kind = if attempt.is_proven { Kind::Connection } else { Kind::Datagram };
-        let is_new = self.meet((source, victim), socket, (attempt.name, kind), now);
+        let is_new = self.add_phone((source, victim), socket, (attempt.name, kind), now);
         let Some(known) = self.table.get_mut(&pair) else { return true };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
         (known.at, known.last, known.met_at) = (now, last, if is_proven { now } else { 0 });
@@ -187,9 +187,9 @@ impl Protected {
     }
 
     /// Lists a phone. Returns whether it is new.
-    fn meet(&mut self, ends: (IpAddr, IpAddr), socket: Socket, (name, kind): (Name, Kind), now: u32) -> bool {
+    fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, (name, kind): (Name, Kind), now: u32) -> bool {
         let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
-        let (before, is_new, after) = (office.len(), office.meet(socket, name, kind, now), office.len());
+        let (before, is_new, after) = (office.len(), office.add_phone(socket, name, kind, now), office.len());
         self.held = (self.held + after.max(PLACES)).saturating_sub(before.max(PLACES));
         if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
             system.phones = (system.phones + after).saturating_sub(before);
@@ -267,14 +267,14 @@ impl Protected {
 
     /// Lists the port of a trunk or a partner.
     pub(crate) fn trunk_works(&mut self, (source, port): (IpAddr, u16), system: IpAddr, now: Timestamp) {
-        self.meet((source, system), socket(source, port), (Name::default(), Kind::Trunk), seconds(now));
+        self.add_phone((source, system), socket(source, port), (Name::default(), Kind::Trunk), seconds(now));
         self.note_networks(source, seconds(now) + LASTS);
     }
 
     /// Lists a phone that the host knows. That gives no standing, since it may need no password.
     pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
         let (source, name) = (phone.ip(), Name { user, owner: user, login: 0 });
-        self.meet((source, system), socket(source, phone.port()), (name, Kind::Told), seconds(now));
+        self.add_phone((source, system), socket(source, phone.port()), (name, Kind::Told), seconds(now));
         self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.is_told = true);
     }
 
@@ -382,15 +382,15 @@ impl Protected {
     }
 
     /// Notes a rejection at a port with this use. Returns why it is no guess, if it is none.
-    pub(crate) fn excuse(
+    pub(crate) fn exemption(
         &mut self,
         (path, port): (Path, Port),
-        (attempt, doubt): (&Attempt, Doubt),
+        (attempt, ambiguity): (&Attempt, Ambiguity),
         now: Timestamp,
-    ) -> Option<Excuse> {
+    ) -> Option<Exemption> {
         let (pair, socket) = (self.pair(path.source, path.victim), socket(path.source, attempt.source_port));
         let Some(system) = self.systems.get_mut(&pair.1) else {
-            return (doubt == Doubt::Unsaid).then_some(Excuse::NotThePassword);
+            return (ambiguity == Ambiguity::Unsaid).then_some(Exemption::NotThePassword);
         };
         let mut known = self.table.get_mut(&pair);
         let is_refusal =
@@ -402,23 +402,23 @@ impl Protected {
         }
         let mut has_worked =
             || known.as_mut().is_some_and(|known| known.office.with_login(attempt.name).is_some());
-        if system.is_to_blame() && (doubt == Doubt::Unsaid || has_worked()) {
-            return Some(Excuse::NotThePassword);
+        if system.is_to_blame() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
+            return Some(Exemption::NotThePassword);
         }
         let known = known?;
         (known.met_at, known.unsure_until) = (0, known.unsure_until.min(seconds(now) + HOUR));
         let is_steady = match (known.office.own(socket, attempt.name, seconds(now)), port) {
-            (Some(_), Port::Shared) if doubt != Doubt::None => return Some(Excuse::Perhaps),
-            (Some(_), _) if doubt != Doubt::None => return Some(Excuse::NotThePassword),
+            (Some(_), Port::Shared) if ambiguity != Ambiguity::None => return Some(Exemption::Perhaps),
+            (Some(_), _) if ambiguity != Ambiguity::None => return Some(Exemption::NotThePassword),
             (_, Port::Shared) => None,
             (Some(phone), _) => phone.failed(now),
             // After a power cut an office comes from new ports, and may overload its system.
-            (None, Port::Idle) if doubt == Doubt::Unsaid => {
+            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => {
                 known.office.with_login(attempt.name)?.failed(now).map(|_| false)
             }
             (None, _) => known.office.second_line(socket, attempt.account as u32, now),
         };
-        is_steady.map(|is_steady| Excuse::Slow { is_steady })
+        is_steady.map(|is_steady| Exemption::Slow { is_steady })
     }
 
     /// The source's working phones at the victim; `None` if they are too many for a drop to go

@@ -2,7 +2,7 @@ use std::net::Ipv4Addr;
 
 use super::*;
 use crate::detect::agents::AgentId;
-use crate::detect::{Cover, Realms};
+use crate::detect::{Masking, Realms};
 
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
@@ -33,7 +33,7 @@ fn attempt(port: u16, (user, owner): (u32, u32)) -> Attempt {
         may_have_valid_nonce: true,
         is_challenged: true,
         is_watched: true,
-        cover: Cover::None,
+        masking: Masking::None,
         calls_abroad: false,
         agent: AgentId::default(),
     }

@@ -66,14 +66,14 @@ pub(crate) enum Place {
     At(IpAddr, u16),
     /// An allowlisted source, which is not sanctioned. After the end of the allowance, the next
     /// verdict counts.
-    Excused,
+    Exempted,
 }
 
 impl Place {
     /// The place of a verdict with this scope, about an attack on this system.
-    pub(crate) const fn of(scope: Scope, system: IpAddr, is_excused: bool) -> Self {
+    pub(crate) const fn of(scope: Scope, system: IpAddr, is_exempted: bool) -> Self {
         match scope {
-            _ if is_excused => Self::Excused,
+            _ if is_exempted => Self::Exempted,
             Scope::AddressPort(port) => Self::Port(port),
             Scope::Address | Scope::Prefix(Subject::OWN) => Self::Whole,
             Scope::Prefix(length) => Self::Network(length),
@@ -86,7 +86,7 @@ impl Place {
         match self {
             Self::Whole => 0,
             Self::Port(port) => u64::from(port),
-            Self::Excused => 1 << 16,
+            Self::Exempted => 1 << 16,
             Self::Network(length) => 1 << 16 | u64::from(length),
             Self::At(system, port) => {
                 let system = Subject::of(system).number() ^ Subject::host(system).unwrap_or(0);

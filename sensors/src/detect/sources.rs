@@ -118,7 +118,7 @@ pub(crate) struct Source {
     /// It sent a request to a decoy.
     pub(crate) is_decoyed: bool,
     /// It was charged with an offence that is sanctioned.
-    pub(crate) is_charged: bool,
+    pub(crate) is_detected: bool,
     /// A delayed check is scheduled.
     has_check: bool,
     /// Its address is proven.
@@ -355,7 +355,7 @@ impl Source {
 
     /// Notes credentials, which monitoring does not send.
     #[inline]
-    pub(crate) const fn sign(&mut self) {
+    pub(crate) const fn note_credentials(&mut self) {
         self.has_other = true;
     }
 
@@ -422,7 +422,7 @@ impl Source {
     }
 
     /// Notes invented credentials. They may also come from an honest client whose nonce is too old.
-    pub(crate) fn approach(&mut self, victim: u32, limits: &Limits, now: Timestamp) {
+    pub(crate) fn note_invented_credentials(&mut self, victim: u32, limits: &Limits, now: Timestamp) {
         self.note_victim((victim, ANY_USER, true), limits, seconds(now));
     }
 
@@ -462,7 +462,7 @@ impl Source {
 
     /// Clears the requests to a victim that cannot be reached: the source knows it and is not to
     /// blame.
-    pub(crate) fn excuse(&mut self, victim: u32) {
+    pub(crate) fn exempt(&mut self, victim: u32) {
         for user in
             self.users.iter_mut().filter(|user| user.victim == victim as u8 && user.step != Step::None)
         {
@@ -601,7 +601,7 @@ impl Source {
     }
 
     /// Counts an offence. Returns the count if it reaches the limit.
-    pub(crate) fn offend(&mut self, count: Count, amount: u16, limit: Limit, now: Timestamp) -> Option<u32> {
+    pub(crate) fn count_violation(&mut self, count: Count, amount: u16, limit: Limit, now: Timestamp) -> Option<u32> {
         let window = match count {
             Count::Points => &mut self.points,
             Count::PointsProven => &mut self.points_proven,
@@ -615,7 +615,7 @@ impl Source {
     }
 
     /// Takes back points that do not count after all.
-    pub(crate) fn forgive(&mut self, amount: u16) {
+    pub(crate) fn refund_points(&mut self, amount: u16) {
         for points in [&mut self.points, &mut self.points_proven] {
             points.count = points.count.saturating_sub(amount);
         }

@@ -187,10 +187,10 @@ fn a_system_that_asks_each_phone_for_its_user_is_no_scanner() {
 fn offences_are_counted_within_their_window() {
     let mut source = Source::default();
     let limit = Limit { count: 25, within: Duration::from_secs(30) };
-    let mut offend = |second| source.offend(Count::Malformed, 1, limit, at(second));
-    assert_eq!((0..25).filter_map(|_| offend(0)).collect::<Vec<_>>(), [25]);
-    assert_eq!(offend(29), Some(26));
-    assert_eq!(offend(30), None);
+    let mut count_violation = |second| source.count_violation(Count::Malformed, 1, limit, at(second));
+    assert_eq!((0..25).filter_map(|_| count_violation(0)).collect::<Vec<_>>(), [25]);
+    assert_eq!(count_violation(29), Some(26));
+    assert_eq!(count_violation(30), None);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use log_format::event::Scope;
 use log_format::time::Timestamp;
 
 use super::meter::Sliding;
-use super::{Doubt, Strength, Subject};
+use super::{Ambiguity, Strength, Subject};
 
 /// Initial room for strikes, enough for a mistyped password.
 const FEW_STRIKES: usize = 4;
@@ -69,7 +69,7 @@ pub(crate) struct Strike {
     pub(crate) name: u32,
     pub(crate) port: u16,
     pub(crate) strength: Strength,
-    pub(crate) doubt: Doubt,
+    pub(crate) ambiguity: Ambiguity,
     /// It came over a connection. A phone may open a new one, from another port, for each try.
     pub(crate) is_connected: bool,
     /// A phone or a trunk works at its port.
@@ -154,18 +154,18 @@ impl Strike {
 
     /// Whether it is what an honest phone gets on its way to a success.
     pub(super) const fn is_step(&self) -> bool {
-        matches!(self.doubt, Doubt::OldNonce | Doubt::OtherRealm) && !self.is_repeated()
+        matches!(self.ambiguity, Ambiguity::OldNonce | Ambiguity::OtherRealm) && !self.is_repeated()
     }
 
     /// Whether a success may still follow it: it is such a step, or the response may be late.
     pub(super) fn may_pass(&self) -> bool {
-        self.is_step() || (self.doubt == Doubt::Unsaid && !self.is_repeated())
+        self.is_step() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
     }
 
     /// Its weight. An old nonce counts half while it may be such a step, and so does a barred call.
     fn weight(&self, may_be_step: bool) -> Sum {
         match self.strength {
-            Strength::Proven if self.doubt == Doubt::Barred => Sum { halves: 1, proven_halves: 1 },
+            Strength::Proven if self.ambiguity == Ambiguity::Barred => Sum { halves: 1, proven_halves: 1 },
             Strength::Proven => Sum { halves: 2, proven_halves: 2 },
             Strength::Unproven if !(may_be_step && self.is_step()) => Sum { halves: 2, proven_halves: 0 },
             Strength::Unproven | Strength::Weak => Sum { halves: 1, proven_halves: 0 },
@@ -218,11 +218,11 @@ impl Striker {
             self.strikes.reserve_exact(self.strikes.len().max(FEW_STRIKES).min(room - self.strikes.len()));
         }
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
-        let step = |strike: &Strike| (strike.name, strike.doubt == Doubt::OtherRealm);
+        let step = |strike: &Strike| (strike.name, strike.ambiguity == Ambiguity::OtherRealm);
         let earlier = self.strikes.iter().filter(|known| step(known) == step(&strike)).count();
         strike.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
         if self.may_be_barred(&strike) {
-            strike.doubt = Doubt::Barred;
+            strike.ambiguity = Ambiguity::Barred;
         }
         let place = self.index_for(strike)?;
         let tracked = self.by_account.get_mut(place)?;
@@ -246,7 +246,7 @@ impl Striker {
     fn may_be_barred(&self, strike: &Strike) -> bool {
         let is_paced =
             |tracked: &AccountFailures| tracked.account == Some(strike.account) && RETRY_GAP <= strike.at.since(tracked.last);
-        strike.doubt == Doubt::Call
+        strike.ambiguity == Ambiguity::Call
             && strike.strength == Strength::Proven
             && self.by_account.iter().any(is_paced)
             && self.strikes.iter().all(|known| known.account == strike.account)
@@ -335,7 +335,7 @@ impl Striker {
         let (before, by_account) = (self.strikes.len(), &mut self.by_account);
         self.strikes.retain(|strike| {
             let is_of_account = strike.account == account;
-            let is_cleared = (strike.users == users && (is_of_account || strike.doubt == Doubt::OtherRealm))
+            let is_cleared = (strike.users == users && (is_of_account || strike.ambiguity == Ambiguity::OtherRealm))
                 || (is_registered && is_of_account);
             let place = Self::place(by_account, strike.account).filter(|_| is_cleared);
             place.and_then(|place| by_account.get_mut(place)).into_iter().for_each(|tracked| tracked.take_back(strike));

@@ -3,7 +3,7 @@
 use log_format::event::{AttackKind, NoteKind, Rule};
 use sip::{Branch, Message};
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::request::is_within_rate;
 use super::strike::Rejected;
 use super::{Engine, CapturedMessage, kind_of};
@@ -12,7 +12,7 @@ use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
 use crate::detect::sources::Count;
 use crate::detect::{
-    Answer, Attempt, Cover, CredentialState, Doubt, Judgement, Name, Realms, Strength, Subject, judge,
+    Answer, Attempt, Masking, CredentialState, Ambiguity, AttemptOutcome, Name, Realms, Strength, Subject, judge,
 };
 use crate::keyed::{Key, Purpose};
 use crate::observation::Finding;
@@ -81,19 +81,19 @@ impl Engine {
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
                     self.visibility.registers(path.victim);
                 }
-                let mut judgement =
+                let mut attempt_outcome =
                     judge(&attempt, answer, || self.realm(challenges.realm.unwrap_or_default()));
                 // The response may be to another sender's request with the same branch.
                 let sender = || self.name(message.from().map(|from| from.user()).unwrap_or_default());
-                let is_good = matches!(judgement, Judgement::Success | Judgement::Passed);
+                let is_good = matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::Passed);
                 if is_good && kind != AttackKind::Register && sender() != attempt.name.owner {
-                    judgement = Judgement::Neutral;
+                    attempt_outcome = AttemptOutcome::Neutral;
                 }
-                self.transactions.settle(kind, key, judgement);
+                self.transactions.settle(kind, key, attempt_outcome);
                 if let Some(source) = self.sources.get(path.source).filter(|source| source.attempt == key) {
                     source.attempt = 0;
                 }
-                self.judged(captured, &attempt, judgement, findings);
+                self.judged(captured, &attempt, attempt_outcome, findings);
                 if attempt.is_invented() {
                     self.answer_to_question(captured, kind, answer, findings);
                 }
@@ -165,20 +165,20 @@ impl Engine {
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
-        judgement: Judgement,
+        attempt_outcome: AttemptOutcome,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let (pair, request) = ((path.source, path.victim), (attempt.account as u32, attempt.users));
         let is_registration = attempt.kind == AttackKind::Register;
-        match judgement {
-            Judgement::Neutral => {}
-            Judgement::Strike(..) if attempt.cover == Cover::Counted => {}
-            Judgement::Success | Judgement::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
-            Judgement::Passed => {
+        match attempt_outcome {
+            AttemptOutcome::Neutral => {}
+            AttemptOutcome::Strike(..) if attempt.masking == Masking::Counted => {}
+            AttemptOutcome::Success | AttemptOutcome::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
+            AttemptOutcome::Passed => {
                 self.bad_registrations.clear(pair, request, false);
             }
-            Judgement::Success => {
+            AttemptOutcome::Success => {
                 let had_failed = self.bad_registrations.clear(pair, request, is_registration);
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
                 if self.protected.succeeded(path, attempt, seen.now) || had_failed {
@@ -193,8 +193,8 @@ impl Engine {
                     self.proofs.mark(registration_of(self.key, victim, user), seen.now);
                 }
             }
-            Judgement::Strike(strength, doubt) => {
-                self.strike(&Rejected::of(captured, attempt), (strength, doubt), findings);
+            AttemptOutcome::Strike(strength, ambiguity) => {
+                self.strike(&Rejected::of(captured, attempt), (strength, ambiguity), findings);
             }
         }
     }
@@ -291,7 +291,7 @@ impl Engine {
                 return self.accepted(captured, kind, answer.status, findings);
             }
             // The callee is busy or declined, so the victim lets this source call.
-            (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => return source.forgive(ANSWERED_CALL),
+            (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => return source.refund_points(ANSWERED_CALL),
             _ => return,
         }
         let has_enough_to_judge = source.has_enough_to_judge(limits);
@@ -332,7 +332,7 @@ impl Engine {
             // A source whose calls are mostly answered is a trunk, and some of its numbers are
             // always wrong.
             if let Some(source) = self.sources.get(path.source) {
-                source.forgive(ANSWERED_CALL);
+                source.refund_points(ANSWERED_CALL);
             }
             let asked = message.to().map(|to| to.user()).unwrap_or_default();
             self.check_foreign_call(captured, asked, status, findings);
@@ -358,8 +358,8 @@ impl Engine {
             source.may_send_unknown(limits.protected_requests, seen.now)
         };
         if !is_within {
-            let charge = Charge::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
+            self.detect_in_message(captured, detection, findings);
         }
     }
 
@@ -385,9 +385,9 @@ impl Engine {
             return;
         }
         if !is_refused {
-            let charge = Charge::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
+            let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
             let about = (NoteKind::CallFromUnknown, 0);
-            return self.note((path, captured.source_port), about, (&charge, seen), findings);
+            return self.note((path, captured.source_port), about, (&detection, seen), findings);
         }
         self.foreign_call_refused(captured, Count::Points, findings);
     }
@@ -402,10 +402,10 @@ impl Engine {
         let CapturedMessage { path, is_proven, seen, .. } = *captured;
         let limit = self.setting.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
-        let count = source.and_then(|source| source.offend(count, FOREIGN_CALL, limit, seen.now));
+        let count = source.and_then(|source| source.count_violation(count, FOREIGN_CALL, limit, seen.now));
         if let Some(count) = count {
-            let charge = Charge::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
+            self.detect_in_message(captured, detection, findings);
         }
     }
 
@@ -420,9 +420,9 @@ impl Engine {
         let attempt = self.attempt_unseen(captured);
         match inferred {
             Inferred::Nothing => {}
-            Inferred::Accepted => self.judged(captured, &attempt, Judgement::Success, findings),
+            Inferred::Accepted => self.judged(captured, &attempt, AttemptOutcome::Success, findings),
             Inferred::Rejected => {
-                self.judged(captured, &attempt, Judgement::Strike(Strength::Unproven, Doubt::None), findings);
+                self.judged(captured, &attempt, AttemptOutcome::Strike(Strength::Unproven, Ambiguity::None), findings);
             }
         }
     }
@@ -449,7 +449,7 @@ impl Engine {
             may_have_valid_nonce: true,
             is_challenged: false,
             is_watched: false,
-            cover: Cover::None,
+            masking: Masking::None,
             calls_abroad: false,
             agent: AgentId::default(),
         }
@@ -465,8 +465,8 @@ impl Engine {
         }
         if !seen.is_tunnelled && self.leaks.is_leak(path.victim, path.source, branch, seen.now) {
             // The challenge repeats the branch of a request that went to this address only.
-            let charge = Charge::new(Rule::DigestLeak, AttackKind::Other, true, 1);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::DigestLeak, AttackKind::Other, true, 1);
+            self.detect_in_message(captured, detection, findings);
         }
     }
 }

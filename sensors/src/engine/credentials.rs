@@ -5,14 +5,14 @@ use log_format::time::Timestamp;
 use sip::{Credentials, Message};
 
 use super::answer::FOREIGN_CALL;
-use super::charge::Charge;
+use super::detection::Detection;
 use super::request::Parties;
 use super::strike::Rejected;
 use super::{Engine, CapturedMessage};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::{Callee, Count};
-use crate::detect::{Attempt, Cover, CredentialState, Doubt, Name, Realms, Strength};
+use crate::detect::{Attempt, Masking, CredentialState, Ambiguity, Name, Realms, Strength};
 use crate::keyed::{Folded, Hash, Purpose};
 use crate::observation::Finding;
 use crate::proof::Repeated;
@@ -37,21 +37,21 @@ impl Engine {
             // Invented credentials do not count as business. They can be recognised only where
             // responses are seen.
             let has_business = !is_heard || attempt.credentials != CredentialState::Unknown;
-            source.sign();
+            source.note_credentials();
             source.answer_challenge(user, has_business.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
                 self.targets.proved(path.victim, self.setting.policy.limits.flood, seen.now);
             }
             if attempt.calls_abroad {
-                source.forgive(FOREIGN_CALL);
+                source.refund_points(FOREIGN_CALL);
             }
         }
         if is_heard && attempt.credentials == CredentialState::Unknown {
             let limits = &self.setting.policy.limits;
             let source = self.sources.enter(path.source, seen.now);
             let needs_check = source.is_some_and(|source| {
-                source.approach(victim, limits, seen.now);
+                source.note_invented_credentials(victim, limits, seen.now);
                 source.needs_check(limits)
             });
             if needs_check {
@@ -81,14 +81,14 @@ impl Engine {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let branch = message.checked_branch();
         let attempt =
-            &Attempt { cover: if branch.is_odd { Cover::Counted } else { Cover::None }, ..*attempt };
+            &Attempt { masking: if branch.is_odd { Masking::Counted } else { Masking::None }, ..*attempt };
         let key = self.transactions.asked(path, (message, branch.value), *attempt, seen.now)?;
         // Where no success is seen, nothing could take the strike back. An ACK has no response.
         if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.strike(&Rejected::of(captured, attempt), (attempt.strength(), Doubt::None), findings);
+            self.strike(&Rejected::of(captured, attempt), (attempt.strength(), Ambiguity::None), findings);
         }
         Some(key)
     }
@@ -101,15 +101,15 @@ impl Engine {
             Sent::Once => return,
             Sent::Again => {}
             Sent::Rejected => {
-                self.strike(&Rejected::of(captured, attempt), (Strength::Weak, Doubt::None), findings)
+                self.strike(&Rejected::of(captured, attempt), (Strength::Weak, Ambiguity::None), findings)
             }
         }
         let limit = self.setting.policy.limits.volume;
         let source = self.sources.enter(path.source, seen.now);
-        let count = source.and_then(|source| source.offend(Count::Unanswered, 1, limit, seen.now));
+        let count = source.and_then(|source| source.count_violation(Count::Unanswered, 1, limit, seen.now));
         if let Some(count) = count {
-            let charge = Charge::new(Rule::Volume, attempt.kind, captured.is_proven, count);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::Volume, attempt.kind, captured.is_proven, count);
+            self.detect_in_message(captured, detection, findings);
         }
     }
 
@@ -193,7 +193,7 @@ impl Engine {
             is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
                 && self.challenged.has(self.challenge_of(message, path, kind)),
             is_watched: false,
-            cover: Cover::None,
+            masking: Masking::None,
             calls_abroad: kind == AttackKind::Invite
                 && is_foreign(parties.asked)
                 && credentials.username.is_some(),

@@ -7,7 +7,7 @@ use log_format::event::{AttackKind, Rule, Text};
 use log_format::time::Timestamp;
 
 use super::answer::registration_of;
-use super::charge::Charge;
+use super::detection::Detection;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::line;
 use crate::detect::sources::GRACE;
@@ -116,13 +116,13 @@ impl Engine {
             source.check_done();
         }
         for (rule, count, is_heard) in triggered.into_iter().flatten() {
-            let charge = Charge {
+            let detection = Detection {
                 agent: agent.clone(),
                 account: account.clone(),
                 line: line.clone(),
-                ..Charge::new(rule, attack, is_heard || (is_proven && self.is_answered(rule, path)), count)
+                ..Detection::new(rule, attack, is_heard || (is_proven && self.is_answered(rule, path)), count)
             };
-            self.charge((path, source_port), charge, seen, findings);
+            self.detection((path, source_port), detection, seen, findings);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use log_format::event::{AttackKind, NoteKind, Rule, Text};
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::setting::Origin;
 use super::{Engine, PacketContext};
 use crate::detect::dns_flood::Flow;
@@ -38,8 +38,8 @@ impl Engine {
         if !self.setting.ports(origin).has(path.victim_port) || self.is_exempt(path) {
             return;
         }
-        let charge = |count| Charge::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
-        self.offend((path, datagram.source_port), (count, limit, seen), charge, findings);
+        let detection = |count| Detection::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
+        self.count_violation((path, datagram.source_port), (count, limit, seen), detection, findings);
     }
 
     /// Another protocol on a SIP port over TCP.
@@ -59,11 +59,11 @@ impl Engine {
             self.protected.balances(path);
         }
         let limit = self.setting.policy.limits.not_sip;
-        let charge = |count| Charge {
+        let detection = |count| Detection {
             line: Text::new(line),
-            ..Charge::new(Rule::NotSip, AttackKind::Other, is_proven, count)
+            ..Detection::new(Rule::NotSip, AttackKind::Other, is_proven, count)
         };
-        self.offend((path, port), (Count::NotSip, limit, seen), charge, findings);
+        self.count_violation((path, port), (Count::NotSip, limit, seen), detection, findings);
     }
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
@@ -73,7 +73,7 @@ impl Engine {
             self.visibility.refused(path.victim, seen.now);
             let victim = self.sources.victim_hash(path.victim);
             if let Some(source) = self.sources.get(path.source) {
-                source.excuse(victim);
+                source.exempt(victim);
             }
         }
     }
@@ -85,9 +85,9 @@ impl Engine {
         if ended.is_refused_by_client {
             // The certificate or the client's clock is wrong.
             if let Some(count) = self.visibility.certificate_refused(victim) {
-                let charge = Charge::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+                let detection = Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
                 let about = (NoteKind::CertificateRefused, 0);
-                self.note((path, port), about, (&charge, seen), findings);
+                self.note((path, port), about, (&detection, seen), findings);
             }
             return;
         }
@@ -100,21 +100,21 @@ impl Engine {
             return;
         }
         let limit = self.setting.policy.limits.tls_sessions;
-        let charge = |count| Charge::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
-        self.offend((path, port), (Count::TlsSessions, limit, seen), charge, findings);
+        let detection = |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+        self.count_violation((path, port), (Count::TlsSessions, limit, seen), detection, findings);
     }
 
     /// Counts an offence of a source and charges the source if it reaches the limit.
-    pub(super) fn offend(
+    pub(super) fn count_violation(
         &mut self,
         (path, port): (Path, u16),
         (count, limit, seen): (Count, Limit, PacketContext),
-        charge: impl FnOnce(u32) -> Charge,
+        detection: impl FnOnce(u32) -> Detection,
         findings: &mut Vec<Finding>,
     ) {
         let source = self.sources.enter(path.source, seen.now);
-        if let Some(count) = source.and_then(|source| source.offend(count, 1, limit, seen.now)) {
-            self.charge((path, port), charge(count), seen, findings);
+        if let Some(count) = source.and_then(|source| source.count_violation(count, 1, limit, seen.now)) {
+            self.detection((path, port), detection(count), seen, findings);
         }
     }
 
@@ -132,14 +132,14 @@ impl Engine {
         match self.dns.seen((path.source, is_answer), datagram.payload, limits, seen.now) {
             Flow::Usual => {}
             Flow::TooMuch => {
-                let charge = Charge::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
-                self.charge((path, port), charge, seen, findings);
+                let detection = Detection::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
+                self.detection((path, port), detection, seen, findings);
             }
             // The client sent no queries: it is the victim of abused name servers.
             Flow::Unasked { answers } => {
-                let charge = Charge::new(Rule::Reflection, AttackKind::Dns, false, answers);
+                let detection = Detection::new(Rule::Reflection, AttackKind::Dns, false, answers);
                 let reflected = Path { victim_port: port, ..datagram.path() };
-                self.alarm((reflected, datagram.source_port), &charge, seen, findings);
+                self.alarm((reflected, datagram.source_port), &detection, seen, findings);
             }
         }
     }

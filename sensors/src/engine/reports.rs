@@ -46,7 +46,7 @@ impl Engine {
         let now = self.timeline.at(at);
         let counts = |engine: &Self, source, victim| {
             let path = Path { source, victim, victim_port: 0 };
-            !engine.is_excused(path) && !engine.has_phones(path, now)
+            !engine.is_exempted(path) && !engine.has_phones(path, now)
         };
         let strikes = self.bad_registrations.drain(now).into_iter();
         strikes

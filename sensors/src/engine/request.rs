@@ -5,7 +5,7 @@ use log_format::time::Timestamp;
 use sip::{Message, NameAddr, StartLine, Uri};
 
 use super::answer::FOREIGN_CALL;
-use super::charge::Charge;
+use super::detection::Detection;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
@@ -71,7 +71,7 @@ impl Engine {
             let is_plain = attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
             if is_plain {
                 self.await_response(captured, attempt, findings);
-                self.sources.enter(path.source, seen.now).into_iter().for_each(Source::sign);
+                self.sources.enter(path.source, seen.now).into_iter().for_each(Source::note_credentials);
             }
             !is_plain
         });
@@ -112,9 +112,9 @@ impl Engine {
             && !self.goes_outside(path)
             && !self.visibility.has_clients(path.source);
         if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
-            let charge = Charge::new(Rule::Volume, kind, false, 0);
+            let detection = Detection::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
-            self.note((path, captured.source_port), about, (&charge, seen), findings);
+            self.note((path, captured.source_port), about, (&detection, seen), findings);
         }
     }
 
@@ -143,7 +143,7 @@ impl Engine {
             && source.take_challenge(user)
             && is_foreign(asked)
         {
-            source.forgive(FOREIGN_CALL);
+            source.refund_points(FOREIGN_CALL);
         }
     }
 
@@ -158,18 +158,18 @@ impl Engine {
         let CapturedMessage { message, path, is_proven, seen, .. } = *captured;
         match self.user_agents.find(message.user_agents.iter()) {
             Some(Claim::Blocked(agent)) => {
-                let mut charge = Charge::new(Rule::BlockedUserAgent, kind, is_proven, 1);
+                let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
                 let may_be_monitoring =
                     self.setting.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC);
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
-                    charge.most = Sanction::Observe;
+                    detection.most = Sanction::Observe;
                 }
-                self.charge_quoting(captured, (charge, Some(agent)), findings);
+                self.detect_quoting(captured, (detection, Some(agent)), findings);
             }
             None if !fingerprints::is_tool(parties.sender_tag, message) => {}
             Some(Claim::Known(_)) | None => {
-                let charge = Charge::new(Rule::ToolFingerprint, kind, is_proven, 1);
-                self.charge_message(captured, charge, findings);
+                let detection = Detection::new(Rule::ToolFingerprint, kind, is_proven, 1);
+                self.detect_in_message(captured, detection, findings);
             }
         }
         let Parties { called, asked, sender, .. } = *parties;
@@ -177,16 +177,16 @@ impl Engine {
             if let Some(source) = self.sources.enter(path.source, seen.now) {
                 source.is_decoyed = true;
             }
-            self.charge_message(captured, Charge::new(Rule::Decoy, kind, is_proven, 1), findings);
+            self.detect_in_message(captured, Detection::new(Rule::Decoy, kind, is_proven, 1), findings);
         }
         if [called, asked, sender].into_iter().any(injection::is_injection) {
             let limit = self.setting.policy.limits.points;
             let Some(source) = self.sources.enter(path.source, seen.now) else { return };
             let is_proven = source.note_proof(is_proven, seen.now);
-            if let Some(count) = source.offend(Count::Points, INJECTION, limit, seen.now) {
-                self.charge_message(
+            if let Some(count) = source.count_violation(Count::Points, INJECTION, limit, seen.now) {
+                self.detect_in_message(
                     captured,
-                    Charge::new(Rule::UriInjection, kind, is_proven, count),
+                    Detection::new(Rule::UriInjection, kind, is_proven, count),
                     findings,
                 );
             }
@@ -247,8 +247,8 @@ impl Engine {
             self.protected.trunk_works((path.source, captured.source_port), path.victim, seen.now);
         }
         if !is_within {
-            let charge = Charge::new(Rule::RequestRate, kind, captured.is_proven, limits.requests.burst);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::RequestRate, kind, captured.is_proven, limits.requests.burst);
+            self.detect_in_message(captured, detection, findings);
         }
         if needs_check {
             self.schedule_check(captured, kind);
@@ -276,7 +276,7 @@ impl Engine {
         let triggered = self.unsuccessful_requests(captured.path, captured.seen.now);
         for (rule, count, has_responded) in triggered.into_iter().flatten() {
             let is_proven = has_responded || (captured.is_proven && self.is_answered(rule, captured.path));
-            self.charge_message(captured, Charge::new(rule, kind, is_proven, count), findings);
+            self.detect_in_message(captured, Detection::new(rule, kind, is_proven, count), findings);
         }
     }
 
@@ -307,15 +307,15 @@ impl Engine {
         }
         let asked = parties.asked;
         let user = self.sources.user_hash(asked);
-        let (mut is_charged, mut was_in_vain) = (false, false);
+        let (mut is_detected, mut was_in_vain) = (false, false);
         if let Some(source) = self.sources.get(path.source) {
             was_in_vain = source.received(user);
-            is_charged = source.is_charged;
+            is_detected = source.is_detected;
             source.has_called |= origin == TagOrigin::Answered;
         }
         let is_registered = self.protected.has(path.source, path.victim, seen.now);
         let is_trunk = origin == TagOrigin::Answered
-            && !is_charged
+            && !is_detected
             && !is_registered
             && self.protected.callers.answered(path.source, path.victim, seen.now);
         if is_trunk {
@@ -349,8 +349,8 @@ impl Engine {
         if let Some(walked) =
             self.prefix_walk.called(path.source, (user, is_proven, is_forbidden), limit, seen.now)
         {
-            let charge = Charge::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
-            self.charge_message(captured, charge, findings);
+            let detection = Detection::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
+            self.detect_in_message(captured, detection, findings);
         }
     }
 
@@ -363,9 +363,9 @@ impl Engine {
         {
             return;
         }
-        let charge = Charge::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
-        let about = (NoteKind::SpoofSuspected, charge.rule as u64);
-        self.note((path, captured.source_port), about, (&charge, seen), findings);
+        let detection = Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
+        let about = (NoteKind::SpoofSuspected, detection.rule as u64);
+        self.note((path, captured.source_port), about, (&detection, seen), findings);
     }
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
@@ -392,19 +392,19 @@ impl Engine {
                 .or_else(|| self.tftp.transferred(to_client, (false, payload), limits, seen.now));
             (back, destination_port, finding)
         };
-        let charge = |is_proven, count| Charge::new(Rule::Tftp, AttackKind::Tftp, is_proven, count);
+        let detection = |is_proven, count| Detection::new(Rule::Tftp, AttackKind::Tftp, is_proven, count);
         match finding {
             None => {}
             // Registered phones identify an office whose phones all start at once.
             Some(TftpFinding::Proven { count }) if !self.has_phones(path, seen.now) => {
-                self.charge((path, port), charge(true, count), seen, findings);
+                self.detection((path, port), detection(true, count), seen, findings);
             }
             Some(TftpFinding::TooMany | TftpFinding::Proven { .. }) => {
-                self.charge((path, port), charge(false, limits.tftp.burst), seen, findings);
+                self.detection((path, port), detection(false, limits.tftp.burst), seen, findings);
             }
             Some(TftpFinding::InVain { phones }) => {
                 let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
-                self.note((path, port), about, (&charge(false, phones), seen), findings);
+                self.note((path, port), about, (&detection(false, phones), seen), findings);
             }
         }
     }

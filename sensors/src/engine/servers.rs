@@ -10,11 +10,11 @@ use log_format::event::{AttackKind, NoteKind, Sanction};
 use log_format::time::Timestamp;
 use sip::StartLine;
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::request::opens;
 use super::{Engine, PacketContext, CapturedMessage, kind_of};
 use crate::detect::Answer;
-use crate::detect::outgoing::{Offence, Origin, Request, Sender};
+use crate::detect::outgoing::{OutgoingAttack, Origin, Request, Sender};
 use crate::detect::sources::GRACE;
 use crate::frame::Frame;
 use crate::observation::Finding;
@@ -28,9 +28,9 @@ const MAX_SUSPICIONS: usize = 256;
 /// An offence of a server against the outside, which waits for its check.
 pub(super) struct Suspicion {
     sender: Sender,
-    offence: Offence,
+    offence: OutgoingAttack,
     place: (Path, u16),
-    charge: Charge,
+    detection: Detection,
     seen: PacketContext,
 }
 
@@ -123,24 +123,24 @@ impl Engine {
         let agent = self.agents.id(message.user_agents.first());
         let request = Request { sender, kind, user, has_credentials: credentials.is_some(), agent };
         if self.outgoing.asked((path, message.branch().unwrap_or_default()), request, seen.now) {
-            self.suspect(captured, request, Offence::Scan);
+            self.suspect(captured, request, OutgoingAttack::Scan);
         }
     }
 
     #[cold]
-    fn suspect(&mut self, captured: &CapturedMessage<'_, '_>, request: Request, offence: Offence) {
+    fn suspect(&mut self, captured: &CapturedMessage<'_, '_>, request: Request, offence: OutgoingAttack) {
         let (Request { sender, kind, agent, .. }, CapturedMessage { path, source_port, seen, .. }) =
             (request, *captured);
         if self.suspicions.len() < MAX_SUSPICIONS
             && self.setting.policy.is_on_for(offence.rule(), path.victim)
         {
-            let charge = Charge::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(captured);
-            let charge = Charge { agent: self.agents.name(agent), ..charge };
+            let detection = Detection::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(captured);
+            let detection = Detection { agent: self.agents.name(agent), ..detection };
             self.suspicions.push_back(Suspicion {
                 sender,
                 offence,
                 place: (path, source_port),
-                charge,
+                detection,
                 seen,
             });
         }
@@ -149,16 +149,16 @@ impl Engine {
     /// Reports the offences that still hold after their grace time, under the server's address.
     pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
-            let Suspicion { sender, offence, place: (path, port), charge, seen } = due;
+            let Suspicion { sender, offence, place: (path, port), detection, seen } = due;
             let Some(count) = self.outgoing.confirm((sender, offence), path, now) else { continue };
-            let charge = Charge { count, ..charge };
+            let detection = Detection { count, ..detection };
             if sender.origin == Origin::CardOnly {
-                let about = (NoteKind::SpoofSuspected, charge.rule as u64);
-                self.note((path, port), about, (&charge, seen), findings);
+                let about = (NoteKind::SpoofSuspected, detection.rule as u64);
+                self.note((path, port), about, (&detection, seen), findings);
             }
             self.statistics.attacks += 1;
             let place = (Path { source: sender.address, ..path }, port);
-            findings.push(Finding::Attack(self.verdict(place, charge, (Sanction::Observe, 0), seen)));
+            findings.push(Finding::Attack(self.verdict(place, detection, (Sanction::Observe, 0), seen)));
         }
     }
 }

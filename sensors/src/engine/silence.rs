@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use super::strike::Rejected;
 use super::{Engine, PacketContext, CapturedMessage};
-use crate::detect::{Attempt, Cover, CredentialState, Doubt};
+use crate::detect::{Attempt, Masking, CredentialState, Ambiguity};
 use crate::observation::Finding;
 use crate::packet::Datagram;
 use crate::transaction::Unanswered;
@@ -88,7 +88,7 @@ impl Engine {
         // No phone asks the same again, with another password, before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
         let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);
-        let is_third = is_replaced && attempt.cover == Cover::SameBranch;
+        let is_third = is_replaced && attempt.masking == Masking::SameBranch;
         if !self.protected.serves(path.victim) {
             return;
         }
@@ -96,11 +96,11 @@ impl Engine {
             return self.silence.wait(key, seen.now);
         }
         self.transactions.count(key, is_replaced);
-        let doubt =
-            if is_again && attempt.kind == AttackKind::Register { Doubt::None } else { Doubt::Unsaid };
+        let ambiguity =
+            if is_again && attempt.kind == AttackKind::Register { Ambiguity::None } else { Ambiguity::Unsaid };
         let rejected =
             Rejected { path, seen, attempt: &attempt, message: is_again.then_some(captured.message) };
-        self.strike(&rejected, (attempt.strength(), doubt), findings);
+        self.strike(&rejected, (attempt.strength(), ambiguity), findings);
     }
 
     /// Whether the victim has answered others since, and without delay.
@@ -129,7 +129,7 @@ impl Engine {
         let seen = PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected { path, seen, attempt: &attempt, message: None };
-            self.strike(&rejected, (attempt.strength(), Doubt::Unsaid), findings);
+            self.strike(&rejected, (attempt.strength(), Ambiguity::Unsaid), findings);
         }
     }
 }

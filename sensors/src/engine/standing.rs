@@ -8,7 +8,7 @@ use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Rule, Sanc
 use log_format::time::Timestamp;
 use sip::Message;
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::office::Port;
 use crate::detect::protected::{Neighbours, TRUNK_PORTS};
@@ -32,35 +32,35 @@ impl Engine {
     pub(super) fn consequence(
         &mut self,
         (path, source_port): (Path, u16),
-        charge: &Charge,
+        detection: &Detection,
         seen: PacketContext,
     ) -> Consequence {
-        let is_unproven = charge.evidence == Evidence::Unproven;
+        let is_unproven = detection.evidence == Evidence::Unproven;
         if self.setting.is_allowed(path.source) {
             // The allowlist takes effect later: the verdict is recorded without a sanction.
-            return Consequence::Verdict(charge.scope);
+            return Consequence::Verdict(detection.scope);
         }
         if self.is_from_inside(path) {
             return Consequence::Note(NoteKind::RuleObserved);
         }
-        if charge.is_over_budget {
-            return Consequence::Verdict(charge.scope);
+        if detection.is_over_budget {
+            return Consequence::Verdict(detection.scope);
         }
-        let may_hurt = charge.most > Sanction::Shape;
+        let may_hurt = detection.most > Sanction::Shape;
         if is_unproven
             && may_hurt
-            && (self.has_business(path, seen) || self.may_frame_trunk(path, charge.rule, seen.now))
+            && (self.has_business(path, seen) || self.may_frame_trunk(path, detection.rule, seen.now))
         {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
-        if self.is_partner(path, seen.now) || self.is_carriers_call(path, charge, seen.now) {
+        if self.is_partner(path, seen.now) || self.is_carriers_call(path, detection, seen.now) {
             return Consequence::Note(NoteKind::RuleObserved);
         }
         if is_unproven && may_hurt && self.targets.is_flooded(path.victim, seen.now) {
             return Consequence::Nothing;
         }
         if !may_hurt || !self.has_business(path, seen) {
-            Consequence::Verdict(charge.scope)
+            Consequence::Verdict(detection.scope)
         } else if self.neighbours((path, source_port), seen).port == Port::Shared {
             Consequence::Note(NoteKind::RuleObserved)
         } else {
@@ -80,7 +80,7 @@ impl Engine {
                 | Rule::Malformed
         );
         let checks_steadily =
-            self.sources.get(path.source).is_some_and(|source| source.is_steady() && !source.is_charged);
+            self.sources.get(path.source).is_some_and(|source| source.is_steady() && !source.is_detected);
         is_about_form && (checks_steadily || self.protected.callers.has_called(path.source, path.victim, now))
     }
 
@@ -104,11 +104,11 @@ impl Engine {
     /// Says so if the list of phones was full.
     pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         if let Some(victim) = self.protected.take_crowded() {
-            let (place, charge) = (
+            let (place, detection) = (
                 (Path { victim, ..captured.path }, 0),
-                Charge::new(Rule::Volume, AttackKind::Register, false, 1),
+                Detection::new(Rule::Volume, AttackKind::Register, false, 1),
             );
-            self.note(place, (NoteKind::TooManyPhones, 0), (&charge, captured.seen), findings);
+            self.note(place, (NoteKind::TooManyPhones, 0), (&detection, captured.seen), findings);
         }
     }
 
@@ -151,9 +151,9 @@ impl Engine {
     }
 
     /// Whether the charge is about calls from the network of one of the victim's carriers.
-    fn is_carriers_call(&self, path: Path, charge: &Charge, now: Timestamp) -> bool {
-        charge.attack == AttackKind::Invite
-            && matches!(charge.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
+    fn is_carriers_call(&self, path: Path, detection: &Detection, now: Timestamp) -> bool {
+        detection.attack == AttackKind::Invite
+            && matches!(detection.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
             && self.partners.has_beside(path.victim, path.source, now)
             && !self.protected.has(path.source, path.victim, now)
             && !self.setting.policy.no_partners.contains(&path.source)
@@ -211,14 +211,14 @@ impl Engine {
         // Of a source with standing only registrations count: a forger can have any server refuse
         // other requests. A stranger's are excused only if they are about his own user.
         let has_business = self.has_business(path, seen);
-        let is_excused = if kind == AttackKind::Register { has_business } else { is_own && !has_business };
-        if !is_excused {
+        let is_exempted = if kind == AttackKind::Register { has_business } else { is_own && !has_business };
+        if !is_exempted {
             return;
         }
         let Some(walked) = self.walks.refused((path.source, source_port), path.victim, user, seen.now) else {
             return;
         };
-        let mut charge = Charge::new(Rule::Enumeration, kind, is_proven, walks::USERS);
+        let mut detection = Detection::new(Rule::Enumeration, kind, is_proven, walks::USERS);
         let port = self.neighbours((path, source_port), seen).port;
         let is_shared = port == Port::Shared;
         // A blind forger does not know what the phone at this port calls itself.
@@ -226,12 +226,12 @@ impl Engine {
             && port != Port::Idle
             && self.sources.get(path.source).is_some_and(|source| source.has_changed_agent);
         if walked.keeps_port && !is_shared && !is_forged {
-            charge.scope = Scope::AddressPort(source_port);
+            detection.scope = Scope::AddressPort(source_port);
         } else if is_shared || (!is_proven && has_business) {
-            charge.most = Sanction::Observe;
+            detection.most = Sanction::Observe;
         }
-        let charge = Charge { is_over_budget: true, ..charge.quoting(captured) };
-        self.charge((path, source_port), charge, seen, findings);
+        let detection = Detection { is_over_budget: true, ..detection.quoting(captured) };
+        self.detection((path, source_port), detection, seen, findings);
     }
 
     /// Reports a new business partner to the cluster and exempts it from country blocks.
@@ -288,13 +288,13 @@ impl Engine {
     pub(super) fn alarm(
         &mut self,
         place: (Path, u16),
-        charge: &Charge,
+        detection: &Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        if self.setting.policy.is_on_for(charge.rule, place.0.victim) {
-            let about = (NoteKind::TargetUnderAttack, charge.rule as u64);
-            self.note(place, about, (charge, seen), findings);
+        if self.setting.policy.is_on_for(detection.rule, place.0.victim) {
+            let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
+            self.note(place, about, (detection, seen), findings);
         }
     }
 
@@ -312,8 +312,8 @@ impl Engine {
         }
         let limit = self.setting.policy.limits.flood;
         if let Some(count) = self.targets.new_source(path.victim, limit, seen.now) {
-            let charge = Charge::new(Rule::Flood, attack, false, count).quoting(captured);
-            self.alarm((path, captured.source_port), &charge, seen, findings);
+            let detection = Detection::new(Rule::Flood, attack, false, count).quoting(captured);
+            self.alarm((path, captured.source_port), &detection, seen, findings);
         }
     }
 }

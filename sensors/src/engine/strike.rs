@@ -5,16 +5,16 @@ use std::net::SocketAddr;
 use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope, Text};
 use sip::{Message, StartLine};
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::bad_registrations::Outcome;
 use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
-use crate::detect::protected::Excuse;
+use crate::detect::protected::Exemption;
 use crate::detect::reports::Place;
 use crate::detect::strikes::Strike;
 use crate::detect::targets::Level;
-use crate::detect::{Attempt, Doubt, Strength, Subject, line};
+use crate::detect::{Attempt, Ambiguity, Strength, Subject, line};
 use crate::keyed::Purpose;
 use crate::observation::Finding;
 use crate::transaction::Path;
@@ -72,41 +72,41 @@ impl Engine {
     pub(super) fn strike(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        (mut strength, doubt): (Strength, Doubt),
+        (mut strength, ambiguity): (Strength, Ambiguity),
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, attempt, .. } = *rejected;
         let mut facts = self.facts(rejected);
         let may_return =
-            facts.neighbours.port == Port::Idle && (doubt == Doubt::Unsaid || rejected.is_forbidden());
-        match self.protected.excuse((path, facts.neighbours.port), (attempt, doubt), seen.now) {
-            Some(Excuse::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
-            Some(Excuse::NotThePassword | Excuse::Slow { is_steady: false }) => return,
-            Some(Excuse::Perhaps) => strength = Strength::Weak,
+            facts.neighbours.port == Port::Idle && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
+        match self.protected.exemption((path, facts.neighbours.port), (attempt, ambiguity), seen.now) {
+            Some(Exemption::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
+            Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
+            Some(Exemption::Perhaps) => strength = Strength::Weak,
             None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
             // It may be a refused call of a phone that is missing from the list.
-            None if facts.is_known && facts.neighbours.is_unsure && doubt != Doubt::None => {
+            None if facts.is_known && facts.neighbours.is_unsure && ambiguity != Ambiguity::None => {
                 strength = Strength::Weak
             }
             None => {}
         }
-        let is_certain = strength == Strength::Proven && matches!(doubt, Doubt::None | Doubt::Call);
+        let is_certain = strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
         let sources = self.setting.policy.limits.account_sources;
         if is_certain && self.accounts.rejected(attempt.account, Subject::of(path.source), sources, seen.now)
         {
-            let charge = self.charge_of(rejected, Rule::AccountUnderAttack);
+            let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
             self.note(
                 rejected.place(),
                 (NoteKind::AccountUnderAttack, attempt.account),
-                (&charge, seen),
+                (&detection, seen),
                 findings,
             );
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
-        let strike = self.strike_of(rejected, (strength, doubt), facts.neighbours.port);
+        let strike = self.strike_of(rejected, (strength, ambiguity), facts.neighbours.port);
         let (policy, ends) = (&self.setting.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
-        self.bad_registrations.aim_at(policy.systems.get(&path.victim));
+        self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
         let Some(outcome) = self.bad_registrations.strike(ends, (strike, facts), is_on) else { return };
         self.statistics.strikes += u64::from(outcome.is_new);
         self.has_suspect |= outcome.is_near;
@@ -117,11 +117,11 @@ impl Engine {
             self.note_stale_device(rejected, findings);
         }
         if outcome.may_be_forged {
-            let charge = self.charge_of(rejected, Rule::BadRegistrations);
+            let detection = self.detection_of(rejected, Rule::BadRegistrations);
             self.note(
                 rejected.place(),
-                (NoteKind::SpoofSuspected, charge.rule as u64),
-                (&charge, seen),
+                (NoteKind::SpoofSuspected, detection.rule as u64),
+                (&detection, seen),
                 findings,
             );
         }
@@ -135,7 +135,7 @@ impl Engine {
     fn strike_of(
         &self,
         rejected: &Rejected<'_, '_>,
-        (strength, doubt): (Strength, Doubt),
+        (strength, ambiguity): (Strength, Ambiguity),
         port: Port,
     ) -> Strike {
         let Rejected { seen, attempt, message, .. } = *rejected;
@@ -150,7 +150,7 @@ impl Engine {
             name: attempt.name.user,
             port: attempt.source_port,
             strength,
-            doubt,
+            ambiguity,
             is_connected: attempt.is_proven,
             is_at_phone: port != Port::Idle,
             is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
@@ -161,9 +161,9 @@ impl Engine {
     /// Reports a forgotten line by its account.
     fn note_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
         if rejected.message.is_some() {
-            let charge = self.charge_of(rejected, Rule::SlowGuessing);
+            let detection = self.detection_of(rejected, Rule::SlowGuessing);
             let about = (NoteKind::StaleCredential, rejected.attempt.account);
-            self.note(rejected.place(), about, (&charge, rejected.seen), findings);
+            self.note(rejected.place(), about, (&detection, rejected.seen), findings);
         }
     }
 
@@ -187,20 +187,20 @@ impl Engine {
             scope = if 1 < outcome.failures { Scope::Prefix(Subject::OWN) } else { return };
         }
         // Further guesses of a reported attack must not cost a quotation.
-        let is_excused = most == Sanction::Observe || self.is_excused(path);
-        let about = Place::of(self.scope_for(path, (scope, most), seen), path.victim, is_excused);
+        let is_exempted = most == Sanction::Observe || self.is_exempted(path);
+        let about = Place::of(self.scope_for(path, (scope, most), seen), path.victim, is_exempted);
         let is_news = self.reports.is_news((Subject::of(path.source), about), rule, evidence, seen.now);
         if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
             return;
         }
-        let mut charge =
-            Charge { evidence, count, scope, most, is_over_budget: true, ..self.charge_of(rejected, rule) };
+        let mut detection =
+            Detection { evidence, count, scope, most, is_over_budget: true, ..self.detection_of(rejected, rule) };
         if most == Sanction::Observe {
             let users = self.bad_registrations.note_user((path.source, path.victim), facts, &[]);
-            charge.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
+            detection.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
         if outcome.waits {
-            return self.await_success(place, charge, seen, findings);
+            return self.await_success(place, detection, seen, findings);
         }
         let seen = self.stop_waiting((path, rule), seen);
         let mut others =
@@ -208,14 +208,14 @@ impl Engine {
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(place.1) {
             others.extend(self.protected.close_phone(path, place.1, seen.now));
         }
-        self.charge(place, charge.clone(), seen, findings);
+        self.detection(place, detection.clone(), seen, findings);
         for other in others {
-            let charge = Charge {
+            let detection = Detection {
                 scope: Scope::AddressPort(other.port()),
                 account: Text::default(),
-                ..charge.clone()
+                ..detection.clone()
             };
-            self.charge((Path { source: other.ip(), ..path }, other.port()), charge, seen, findings);
+            self.detection((Path { source: other.ip(), ..path }, other.port()), detection, seen, findings);
         }
     }
 
@@ -257,29 +257,29 @@ impl Engine {
         else {
             return;
         };
-        let charge = Charge { count: sources, ..self.charge_of(rejected, Rule::DistributedGuessing) };
+        let detection = Detection { count: sources, ..self.detection_of(rejected, Rule::DistributedGuessing) };
         if is_news {
-            self.alarm(rejected.place(), &charge, seen, findings);
+            self.alarm(rejected.place(), &detection, seen, findings);
         }
         let limit = 1 + if is_in_use { TRIES_OF_OWNERS } else { 1 };
         if outcome.failures < limit {
             return;
         }
-        let charge = Charge { evidence: Evidence::Proven, ..charge };
+        let detection = Detection { evidence: Evidence::Proven, ..detection };
         let may_be_start = outcome.are_first && rejected.attempt.kind == AttackKind::Register;
         if may_be_start && outcome.failures < limit * LENIENCE {
-            return self.await_success(rejected.place(), charge, seen, findings);
+            return self.await_success(rejected.place(), detection, seen, findings);
         }
-        let seen = self.stop_waiting((path, charge.rule), seen);
-        self.charge(rejected.place(), charge, seen, findings);
+        let seen = self.stop_waiting((path, detection.rule), seen);
+        self.detection(rejected.place(), detection, seen, findings);
     }
 
-    fn charge_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Charge {
-        Charge {
+    fn detection_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Detection {
+        Detection {
             agent: self.agents.name(rejected.attempt.agent),
             account: line::account(rejected.owner()),
             line: rejected.message.map(line::first_line).unwrap_or_default(),
-            ..Charge::new(rule, rejected.attempt.kind, false, 1)
+            ..Detection::new(rule, rejected.attempt.kind, false, 1)
         }
     }
 }

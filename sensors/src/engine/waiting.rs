@@ -8,7 +8,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, Rule};
 use log_format::time::Timestamp;
 
-use super::charge::Charge;
+use super::detection::Detection;
 use super::{Engine, PacketContext};
 use crate::detect::budgets::LENIENCE;
 use crate::detect::probes::{COMES_BACK, Monitoring};
@@ -28,23 +28,23 @@ const LONGEST_START: Duration = Duration::from_secs(60);
 /// The waiting charges, each kind soonest first.
 #[derive(Default)]
 pub(super) struct Waiting {
-    for_success: VecDeque<Waiter>,
-    for_return: VecDeque<Waiter>,
+    for_success: VecDeque<PendingDetection>,
+    for_return: VecDeque<PendingDetection>,
 }
 
-struct Waiter {
+struct PendingDetection {
     due: Timestamp,
     place: (Path, u16),
-    charge: Charge,
+    detection: Detection,
     seen: PacketContext,
     /// What worked from the source then.
     neighbours: Neighbours,
 }
 
-impl Waiter {
+impl PendingDetection {
     /// The rules for passwords share one wait.
     fn is_about(&self, path: Path, rule: Rule) -> bool {
-        self.place.0 == path && (self.charge.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
+        self.place.0 == path && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
     }
 }
 
@@ -58,8 +58,8 @@ impl Waiting {
 
     /// Drops the charges of an unblocked source.
     pub(super) fn forget(&mut self, source: IpAddr) {
-        self.for_success.retain(|waiter| waiter.place.0.source != source);
-        self.for_return.retain(|waiter| waiter.place.0.source != source);
+        self.for_success.retain(|pending| pending.place.0.source != source);
+        self.for_return.retain(|pending| pending.place.0.source != source);
     }
 
     pub(super) fn fill(&self) -> Fill {
@@ -73,55 +73,55 @@ impl Engine {
     pub(super) fn await_success(
         &mut self,
         place: (Path, u16),
-        charge: Charge,
+        detection: Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         let neighbours = self.neighbours(place, seen);
-        let mut waiter = Waiter { due: seen.now.after(SUCCESS_WAIT), place, charge, seen, neighbours };
+        let mut pending = PendingDetection { due: seen.now.after(SUCCESS_WAIT), place, detection, seen, neighbours };
         let waiting = &mut self.waiting.for_success;
-        let position = waiting.iter().position(|earlier| earlier.is_about(place.0, waiter.charge.rule));
+        let position = waiting.iter().position(|earlier| earlier.is_about(place.0, pending.detection.rule));
         let earlier = position.and_then(|position| waiting.get(position));
         if earlier.is_some_and(|earlier| LONGEST_START <= seen.now.since(earlier.seen.now)) {
             return;
         }
         if let Some(earlier) = position.and_then(|position| waiting.remove(position)) {
-            waiter.seen = earlier.seen;
-            waiter.neighbours.accounts = earlier.neighbours.accounts;
+            pending.seen = earlier.seen;
+            pending.neighbours.accounts = earlier.neighbours.accounts;
             if earlier.place == place {
-                waiter.neighbours.port = earlier.neighbours.port;
+                pending.neighbours.port = earlier.neighbours.port;
             }
         }
         if waiting.len() < MAX_WAITING {
-            waiting.push_back(waiter);
+            waiting.push_back(pending);
         } else {
-            self.charge_at_once(place, waiter.charge, seen, findings);
+            self.apply_without_waiting(place, pending.detection, seen, findings);
         }
     }
 
     /// Whether a charge of enumeration may be about the first lines of a gateway, which a system
     /// refuses without asking for a password because they were removed.
-    pub(super) fn may_be_removed_accounts(&mut self, path: Path, charge: &Charge, seen: PacketContext) -> bool {
-        charge.attack == AttackKind::Register
-            && charge.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
+    pub(super) fn may_be_removed_accounts(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> bool {
+        detection.attack == AttackKind::Register
+            && detection.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
             && !self.has_business(path, seen)
             && self
                 .sources
                 .get(path.source)
-                .is_some_and(|source| source.has_room_after_refusals(charge.count))
+                .is_some_and(|source| source.has_room_after_refusals(detection.count))
     }
 
     /// Ends the wait of a source that went on. Returns `seen` with the frame that reached the
     /// limit.
     pub(super) fn stop_waiting(&mut self, (path, rule): (Path, Rule), seen: PacketContext) -> PacketContext {
         let waiting = &mut self.waiting.for_success;
-        let waiter =
-            waiting.iter().position(|waiter| waiter.is_about(path, rule)).and_then(|at| waiting.remove(at));
-        waiter.map_or(seen, |waiter| PacketContext { packet: waiter.seen.packet, ..seen })
+        let pending =
+            waiting.iter().position(|pending| pending.is_about(path, rule)).and_then(|at| waiting.remove(at));
+        pending.map_or(seen, |pending| PacketContext { packet: pending.seen.packet, ..seen })
     }
 
     /// Whether a source that is charged with a sweep is monitoring, or may yet show that it is.
-    pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), charge: &Charge, seen: PacketContext) -> bool {
+    pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
         let source =
             self.sources.get(place.0.source).filter(|_| self.setting.policy.limits.spares_monitoring);
         let Some(source) = source else { return false };
@@ -131,10 +131,10 @@ impl Engine {
             Monitoring::Perhaps if self.waiting.for_return.len() < MAX_WAITING => {
                 source.is_awaited = true;
                 let due = seen.now.after(Duration::from_secs(COMES_BACK.into()));
-                self.waiting.for_return.push_back(Waiter {
+                self.waiting.for_return.push_back(PendingDetection {
                     due,
                     place,
-                    charge: charge.clone(),
+                    detection: detection.clone(),
                     seen,
                     neighbours: Neighbours::default(),
                 });
@@ -147,26 +147,26 @@ impl Engine {
     /// Judges the charges that have waited until `due`.
     #[cold]
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
-        while let Some(waiter) = self.waiting.for_success.pop_front_if(|waiter| waiter.due <= due) {
-            let Waiter { place, charge, seen, neighbours: before, due: _ } = waiter;
+        while let Some(pending) = self.waiting.for_success.pop_front_if(|pending| pending.due <= due) {
+            let PendingDetection { place, detection, seen, neighbours: before, due: _ } = pending;
             let seen = PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen };
             // The count of a large office's accounts no longer grows, but a new gateway's port fills.
             let after = self.neighbours(place, seen);
             if after.accounts <= before.accounts && after.port <= before.port {
-                self.charge_at_once(place, charge, seen, findings);
+                self.apply_without_waiting(place, detection, seen, findings);
             }
         }
-        while let Some(waiter) = self.waiting.for_return.pop_front_if(|waiter| waiter.due <= due) {
-            let Waiter { place, charge, seen, .. } = waiter;
+        while let Some(pending) = self.waiting.for_return.pop_front_if(|pending| pending.due <= due) {
+            let PendingDetection { place, detection, seen, .. } = pending;
             let source = self.sources.get(place.0.source);
             let is_scan = source.is_some_and(|source| {
                 source.is_awaited = false;
                 source.monitoring() == Monitoring::Perhaps
             });
             if is_scan {
-                self.convict(
+                self.apply_detection(
                     place,
-                    charge,
+                    detection,
                     PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen },
                     findings,
                 );

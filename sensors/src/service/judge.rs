@@ -160,9 +160,9 @@ impl System {
             return;
         }
         if self.is_stopped || self.registrations.outcome().failure().is_some() {
-            self.phones.excuse(self.judged_at, now);
+            self.phones.exempt(self.judged_at, now);
         }
-        self.responses.failing().for_each(|address| self.phones.excuse_at(address, now));
+        self.responses.failing().for_each(|address| self.phones.exempt_at(address, now));
         self.phones.settle(now);
         self.offices.judge(&self.phones, now);
         self.judged_at = now;

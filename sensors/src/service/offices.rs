@@ -33,7 +33,7 @@ struct Gone {
 impl Gone {
     /// Judges all phones of a place, which are absent. `is_all`: the system has no others.
     fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
-        let telling = || absences.iter().filter(|absence| !absence.is_excused);
+        let telling = || absences.iter().filter(|absence| !absence.is_exempted);
         let steady = telling().filter(|absence| STEADY_AFTER <= absence.stayed).count();
         let mut times = Vec::from_iter(telling().filter(|it| !it.comes_and_goes).map(|it| it.since));
         times.sort_unstable();

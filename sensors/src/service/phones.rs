@@ -63,20 +63,20 @@ impl Binding {
     }
 
     /// Whether it is gone by a lapse that says nothing about it.
-    fn is_excused(&self, now: Timestamp) -> bool {
-        self.presence.is_excused && self.presence.unreachable_since(now).is_none()
+    fn is_exempted(&self, now: Timestamp) -> bool {
+        self.presence.is_exempted && self.presence.unreachable_since(now).is_none()
     }
 
     /// Excuses a lapse if its refresh may be due, which is from half of its time on.
-    fn excuse(&mut self, from: Timestamp, to: Timestamp) {
+    fn exempt(&mut self, from: Timestamp, to: Timestamp) {
         let due = self.refreshed_at.after(self.phone.until.since(self.refreshed_at) / 2);
-        self.presence.is_excused |= due <= to && from < self.phone.until;
+        self.presence.is_exempted |= due <= to && from < self.phone.until;
     }
 
     /// The phone is back. Returns since when it has been there without a break.
     fn come_back(&self, habits: &mut Habits, is_missed: bool, now: Timestamp) -> Timestamp {
         let away = self.gone_since(now).map_or(Duration::ZERO, |since| now.since(since));
-        if away < BREAK || (self.is_excused(now) && away < NIGHT) {
+        if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
             return self.presence.since;
         }
         if !is_missed || NIGHT <= away {
@@ -94,7 +94,7 @@ pub(super) struct Absence {
     pub(super) since: Timestamp,
     /// How long it had been there.
     pub(super) stayed: Duration,
-    pub(super) is_excused: bool,
+    pub(super) is_exempted: bool,
     pub(super) comes_and_goes: bool,
 }
 
@@ -213,7 +213,7 @@ impl Phones {
                 device: held.device,
                 since,
                 stayed: since.since(held.presence.since),
-                is_excused: held.is_excused(now),
+                is_exempted: held.is_exempted(now),
                 comes_and_goes: self.habits.has(held.device),
             })
         }));
@@ -368,7 +368,7 @@ impl Phones {
             let next = held.refreshed_at.after(period);
             held.phone.until = held.phone.until.before(period).min(next);
             held.is_lost = held.phone.until.after(JITTER) < next || held.phone.until <= began;
-            held.presence.is_excused = true;
+            held.presence.is_exempted = true;
         }
     }
 
@@ -431,14 +431,14 @@ impl Phones {
     }
 
     /// Between these times no phone could refresh, or no sensor would have seen it.
-    pub(super) fn excuse(&mut self, from: Timestamp, to: Timestamp) {
-        self.bindings.values_mut().for_each(|held| held.excuse(from, to));
+    pub(super) fn exempt(&mut self, from: Timestamp, to: Timestamp) {
+        self.bindings.values_mut().for_each(|held| held.exempt(from, to));
     }
 
     /// The phones of this address cannot refresh, and their answers may not reach the system.
-    pub(super) fn excuse_at(&mut self, address: IpAddr, now: Timestamp) {
+    pub(super) fn exempt_at(&mut self, address: IpAddr, now: Timestamp) {
         self.change_at(address, None, |held, _| {
-            held.excuse(now, now);
+            held.exempt(now, now);
             held.presence.bridge();
         });
     }

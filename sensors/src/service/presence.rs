@@ -22,7 +22,8 @@ pub(super) struct Presence {
     checks: Wait,
     closed_at: Option<Timestamp>,
     /// Its refresh may have been missed or turned down, so a lapse says nothing about its office.
-    pub(super) is_excused: bool,
+    #[serde(rename = "is_excused")]
+    pub(super) is_exempted: bool,
     /// It has registered elsewhere, or a person has dismissed its absence.
     pub(super) is_left_out: bool,
 }
@@ -35,7 +36,7 @@ impl Presence {
             answers_checks: false,
             checks: Wait::default(),
             closed_at: None,
-            is_excused: false,
+            is_exempted: false,
             is_left_out: false,
         }
     }
@@ -60,7 +61,7 @@ impl Presence {
     pub(super) fn answered(&mut self) {
         *self = Self {
             answers_checks: true,
-            is_excused: self.is_excused,
+            is_exempted: self.is_exempted,
             ..Self::new(self.since, self.connection)
         };
     }

@@ -180,7 +180,7 @@ impl System {
     /// No sensor has watched between these times, which are close.
     pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
         self.phones.bridge(from, to);
-        self.phones.excuse(from, to);
+        self.phones.exempt(from, to);
         self.calls.bridge(to);
         self.trunks.bridge(to);
         self.forget_open_requests();
@@ -189,7 +189,7 @@ impl System {
     /// So much was missed between these times that the counts are unknown.
     pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
         self.sight.lose(to);
-        self.phones.excuse(from, to);
+        self.phones.exempt(from, to);
         self.calls.end_all();
         self.trunks.bridge(to);
         self.forget_open_requests();

@@ -32,7 +32,7 @@ mod writes;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::commands::COMMANDS;
-pub use self::exemptions::Excuse;
+pub use self::exemptions::Exemption;
 pub use self::steps::{Step, draw, every_step, in_order};
 pub use self::stored::Stored;
 use self::world::World;
@@ -165,7 +165,7 @@ pub struct Verdict {
     /// The first violation of each check.
     pub findings: BTreeMap<Check, String>,
     /// The excuses that were needed, each with the checks that it has covered.
-    pub exemptions: BTreeMap<Excuse, BTreeSet<Check>>,
+    pub exemptions: BTreeMap<Exemption, BTreeSet<Check>>,
     /// The commands and faults of each step, without their times and the texts of refusals.
     pub actions: Vec<Vec<String>>,
     /// The names, as in [`COMMANDS`], of the commands that a cluster has accepted.

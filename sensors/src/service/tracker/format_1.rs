@@ -105,7 +105,7 @@ fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
         phones.grant(record, grant, false, refreshed_at);
     }
     // Whether a lapsed phone comes and goes was not saved, so its office is not missed.
-    phones.excuse(Timestamp::ZERO, heard_at);
+    phones.exempt(Timestamp::ZERO, heard_at);
     phones
 }
 

@@ -6,7 +6,7 @@ use log_format::event::{
 use log_format::ids::{PointId, VpsId};
 use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
 
-use super::Excuse;
+use super::Exemption;
 use super::cluster::Power;
 use super::link::{SITE, SOURCE, secret};
 use super::messages;
@@ -76,7 +76,7 @@ impl World {
     pub(super) fn remove_job(&mut self, choice: &mut Choice) -> Option<()> {
         let name = self.any_schedule(choice, |_| true)?.name;
         self.ask(Side::Source, &format!("job remove {name}"), ComputeCommand::RemoveSchedule(name)).ok()?;
-        self.exempt_moves(None, Excuse::CopiesChanged);
+        self.exempt_moves(None, Exemption::CopiesChanged);
         Some(())
     }
 
@@ -105,7 +105,7 @@ impl World {
             (format!("server points --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id)).ok()?;
         self.give_up(data.as_slice(), None);
-        self.exempt_moves(Some(point.vps), Excuse::CopiesChanged);
+        self.exempt_moves(Some(point.vps), Exemption::CopiesChanged);
         Some(())
     }
 

@@ -8,11 +8,11 @@ macro_rules! exemptions {
     ($( $name:ident $text:literal, )+) => {
         /// An exemption from the rules.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Excuse {
+        pub enum Exemption {
             $( #[doc = $text] $name, )+
         }
 
-        impl Excuse {
+        impl Exemption {
             /// Every excuse with its reason, and for a loss the page of the manual that states it.
             pub const ALL: &[(Self, &str)] = &[$( (Self::$name, $text), )+];
         }
@@ -64,14 +64,14 @@ exemptions! {
 
 impl World {
     /// Counts a violation under the first excuse that applies. Without one, it is a finding.
-    pub(super) fn find_unless(&mut self, check: Check, exemptions: &[(bool, Excuse)], detail: String) {
+    pub(super) fn find_unless(&mut self, check: Check, exemptions: &[(bool, Exemption)], detail: String) {
         match exemptions.iter().find(|(applies, _)| *applies) {
             Some((_, exemption)) => self.exemption(check, *exemption),
             None => self.find(check, detail),
         }
     }
 
-    pub(super) fn exemption(&mut self, check: Check, exemption: Excuse) {
+    pub(super) fn exemption(&mut self, check: Check, exemption: Exemption) {
         self.judge.verdict.exemptions.entry(exemption).or_default().insert(check);
     }
 }

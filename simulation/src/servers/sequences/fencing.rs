@@ -7,7 +7,7 @@ use log_format::event::{BridgeState, NetworkFence};
 use log_format::ids::HostId;
 use projections::decide::{ComputeCommand, Report, RoutingCommand};
 
-use super::Excuse;
+use super::Exemption;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{Side, World};
@@ -165,7 +165,7 @@ impl World {
         let (with_copies, site) = (choice.chance(500), &mut self.source.site);
         let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);
         self.note_fault(&format!("host run-alone{} on h{host}", if with_copies { " --all" } else { "" }));
-        started.into_iter().for_each(|id| self.exempt_guest((Side::Source, host, id), Excuse::RunAlone));
+        started.into_iter().for_each(|id| self.exempt_guest((Side::Source, host, id), Exemption::RunAlone));
         Some(())
     }
 }

@@ -9,7 +9,7 @@ use super::link::SITE_HOST;
 use super::messages::question_for_removal;
 use super::steps::Choice;
 use super::world::{Side, World};
-use super::{Check, Excuse};
+use super::{Check, Exemption};
 
 /// The most hosts that the source ever has, removed ones included.
 const MOST_HOSTS: usize = 5;
@@ -30,7 +30,7 @@ impl World {
             let is_death = side == Side::Source && power != Power::On;
             let forecast = self.forecast(host).filter(|_| is_death);
             if is_death && forecast.is_none() {
-                self.exemption(Check::ForecastWrong, Excuse::NoForecast);
+                self.exemption(Check::ForecastWrong, Exemption::NoForecast);
             }
             self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
             self.judge.forecast = forecast;
@@ -197,7 +197,7 @@ impl World {
         self.submit(Side::Source, &format!("host remove h{host}"), CommandBody::RemoveHost { host }).ok()?;
         self.fault_at = self.now;
         self.give_up(&named, None);
-        self.exempt_moves(None, Excuse::HostRemoved);
+        self.exempt_moves(None, Exemption::HostRemoved);
         self.check_removal(host, &before, &question);
         Some(())
     }
@@ -224,7 +224,7 @@ impl World {
         let before = self.source.state().clone();
         self.source.go_on_alone(survivor);
         self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
-        self.exempt_moves(None, Excuse::HostRemoved);
+        self.exempt_moves(None, Exemption::HostRemoved);
         self.check_repository(&before);
         Some(())
     }

@@ -11,7 +11,7 @@ use super::messages;
 use super::rules::DesiredPower;
 use super::steps::Choice;
 use super::world::{Side, World};
-use super::{Check, Excuse};
+use super::{Check, Exemption};
 
 /// More rounds than the longest way out takes.
 const MOST_ROUNDS: usize = 8;
@@ -37,7 +37,7 @@ impl World {
             let before = wanted.len();
             wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
             if wanted.len() < before {
-                self.exemption(Check::DeadEnd, Excuse::NoCopyLeft);
+                self.exemption(Check::DeadEnd, Exemption::NoCopyLeft);
             }
             self.come_to_rest();
         }

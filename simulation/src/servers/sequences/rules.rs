@@ -27,7 +27,7 @@ pub(super) use self::ports::CLOSABLE;
 pub(super) use self::power::DesiredPower;
 use super::world::{Server, Side, World};
 use super::writes::{Write, Writes};
-use super::{Check, Excuse, Verdict};
+use super::{Check, Exemption, Verdict};
 
 /// A server that runs on a host.
 type Guest = (Side, HostId, VpsId);
@@ -48,7 +48,7 @@ pub(super) struct Judge {
     /// When each host of the source last had a fault other than that of a pool.
     troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with the excuse that it has for being there twice.
-    guests: BTreeMap<Guest, Option<Excuse>>,
+    guests: BTreeMap<Guest, Option<Exemption>>,
     /// What people want of each server, and since when.
     desired_powers: BTreeMap<Server, (DesiredPower, Duration)>,
     /// The servers whose deletion a person has confirmed.
@@ -83,7 +83,7 @@ pub(super) struct Judge {
     /// The last write that was copied before a server got an earlier disk back.
     ahead_of_disk: BTreeMap<VpsId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
-    moves: BTreeMap<JobId, (usize, Option<Excuse>)>,
+    moves: BTreeMap<JobId, (usize, Option<Exemption>)>,
     /// What `readiness` said before the last death, until something else happens.
     pub(super) forecast: Option<Forecast>,
     pub(super) plain: plain::Paths,
@@ -129,7 +129,7 @@ impl World {
             self.judge
                 .guests
                 .entry((side, job.at.host, id))
-                .and_modify(|own| *own = own.or(Some(Excuse::Forced)));
+                .and_modify(|own| *own = own.or(Some(Exemption::Forced)));
         }
         if job.work == JobKind::Delete {
             self.deletion_has_started((side, id));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use log_format::event::{DefaultsFollowed, Destination, JobKind, Schedule, Selection, SnapshotPurpose};
 use projections::decide::{ComputeCommand, IdleWork, Job, VpsChange};
 
-use super::Excuse;
+use super::Exemption;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{CUSTOMERS, Side, World};
@@ -23,7 +23,7 @@ impl World {
             ComputeCommand::SetDefaults(change),
         )
         .ok()?;
-        self.exempt_moves(None, Excuse::CopiesChanged);
+        self.exempt_moves(None, Exemption::CopiesChanged);
         Some(())
     }
 
@@ -33,7 +33,7 @@ impl World {
         let line = format!("server set {} {option:?}", vps.profile.name);
         self.ask(Side::Source, &line, ComputeCommand::Change(vps.id, VpsChange::default(), vec![option]))
             .ok()?;
-        self.exempt_moves(Some(vps.id), Excuse::CopiesChanged);
+        self.exempt_moves(Some(vps.id), Exemption::CopiesChanged);
         Some(())
     }
 

@@ -13,7 +13,7 @@ use super::commands::name_of;
 use super::link::Link;
 use super::rules::Judge;
 use super::writes::Write;
-use super::{Check, Excuse};
+use super::{Check, Exemption};
 use crate::servers::engine::{SHARED, Store};
 use crate::servers::shell::Shell;
 use crate::servers::{STEP, users};
@@ -152,7 +152,7 @@ impl World {
         // A forecast is about a death after which nothing else happens.
         self.judge.plain.hung.clear();
         if self.judge.forecast.take().is_some() {
-            self.exemption(Check::ForecastWrong, Excuse::NoForecast);
+            self.exemption(Check::ForecastWrong, Exemption::NoForecast);
         }
         if let Some(actions) = self.judge.verdict.actions.last_mut() {
             let refused = line.split_once(" (refused: ").map(|(command, _)| format!("{command} (refused)"));
@@ -203,6 +203,6 @@ impl World {
                 return self.check_at_rest();
             }
         }
-        self.judge.verdict.exemptions.entry(Excuse::NoRest).or_default();
+        self.judge.verdict.exemptions.entry(Exemption::NoRest).or_default();
     }
 }

@@ -11,7 +11,7 @@ use crate::servers::sequences::messages::Question;
 use crate::servers::sequences::servers::describe;
 use crate::servers::sequences::world::{Side, World};
 use crate::servers::sequences::writes::Write;
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 impl World {
     fn hosts_with_points(&self, id: VpsId) -> usize {
@@ -21,7 +21,7 @@ impl World {
     }
 
     /// A person has removed copies of one server or of any, so its move need not keep their number.
-    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<VpsId>, exemption: Excuse) {
+    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<VpsId>, exemption: Exemption) {
         for (id, (_, own)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().job(*id).and_then(Job::vps) {
                 own.get_or_insert(exemption);
@@ -52,7 +52,7 @@ impl World {
             });
             let is_leaving = state.is_shared(&job.at) && !job.keeps_volume();
             let exemption =
-                is_leaving.then_some(Excuse::LeavesCeph).or((!is_copied).then_some(Excuse::CopiesOff));
+                is_leaving.then_some(Exemption::LeavesCeph).or((!is_copied).then_some(Exemption::CopiesOff));
             self.judge.moves.insert(job.id, (self.hosts_with_points(id), exemption));
         } else if let (JobKind::Takeover { to, point, .. }, true) = (&job.work, job.is_failover()) {
             let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
@@ -75,7 +75,7 @@ impl World {
                 true => {
                     self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
                 }
-                false => self.exemption(Check::OutdatedCopy, Excuse::SiteUnheard),
+                false => self.exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
             }
         }
         let after = self.hosts_with_points(id);
@@ -127,10 +127,10 @@ impl World {
                     .replicas(vps)
                     .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
-                    (!all_answer, Excuse::HostAway),
-                    (!self.has_pool_beside(&vps.place), Excuse::PoolsBroken),
-                    (tried.contains(name), Excuse::CopyFailed),
-                    (state.open_jobs().next().is_some(), Excuse::TaskOpen),
+                    (!all_answer, Exemption::HostAway),
+                    (!self.has_pool_beside(&vps.place), Exemption::PoolsBroken),
+                    (tried.contains(name), Exemption::CopyFailed),
+                    (state.open_jobs().next().is_some(), Exemption::TaskOpen),
                 ];
                 let detail =
                     format!("{name} has not copied {} since its data was replaced", vps.profile.name);
@@ -170,7 +170,7 @@ impl World {
             let is_base = matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
             self.find_unless(
                 Check::RemovalUntold,
-                &[(is_base, Excuse::BaseSnapshot), (is_kept, Excuse::SnapshotInImage)],
+                &[(is_base, Exemption::BaseSnapshot), (is_kept, Exemption::SnapshotInImage)],
                 format!("the question has not named {}", describe(point)),
             );
         }

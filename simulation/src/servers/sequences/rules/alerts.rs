@@ -10,7 +10,7 @@ use projections::read::Hosting;
 use crate::servers::phones::PathFault;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 impl World {
     pub(super) fn check_alerts(&mut self) {
@@ -19,9 +19,9 @@ impl World {
         for vps in Vec::from_iter(off.cloned()) {
             let (name, host) = (&vps.profile.name, vps.place.host);
             let exemptions = [
-                (!self.source.has_leader(), Excuse::NoLeader),
-                (self.source.state().taken_over_by(vps.id).is_some(), Excuse::AtSite),
-                (self.is_busy((Side::Source, vps.id)), Excuse::TaskOpen),
+                (!self.source.has_leader(), Exemption::NoLeader),
+                (self.source.state().taken_over_by(vps.id).is_some(), Exemption::AtSite),
+                (self.is_busy((Side::Source, vps.id)), Exemption::TaskOpen),
             ];
             let alerts = self.alerts_about(&vps);
             let critical = || alerts.iter().filter(|alert| alert.severity == Severity::Critical);
@@ -31,7 +31,7 @@ impl World {
                     !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
                 self.find_unless(
                     Check::OffUntold,
-                    &[[(has_alert, Excuse::HostAway)].as_slice(), &exemptions].concat(),
+                    &[[(has_alert, Exemption::HostAway)].as_slice(), &exemptions].concat(),
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }

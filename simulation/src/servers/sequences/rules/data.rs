@@ -9,7 +9,7 @@ use crate::servers::engine::{SHARED, Store};
 use crate::servers::sequences::messages::{Question, is_announced};
 use crate::servers::sequences::world::{Server, Side, World};
 use crate::servers::sequences::writes::Write;
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 fn holdings(store: &Store) -> impl Iterator<Item = Write> {
     store.holdings().map(|(_, write)| write)
@@ -82,7 +82,7 @@ impl World {
             all
         }));
         if self.give_up(&lost, None) {
-            self.exemption(Check::WriteLost, Excuse::DiskGone);
+            self.exemption(Check::WriteLost, Exemption::DiskGone);
         }
     }
 
@@ -150,13 +150,13 @@ impl World {
     }
 
     /// Checks that `held` has every write that is owed. Data in `excused` covers one as well.
-    fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Excuse)], problem: &str) {
+    fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Exemption)], problem: &str) {
         let writes = &self.judge.writes;
         let missing = writes.owed().filter(|own| !held.iter().any(|last| writes.has(*last, own.newest)));
         let missing = Vec::from_iter(missing.map(|own| {
             let mut exemptions =
                 Vec::from_iter(exempted.iter().map(|(last, exemption)| (writes.has(*last, own.newest), *exemption)));
-            exemptions.push((self.was_given_up(own.writer), Excuse::CustomerRemoved));
+            exemptions.push((self.was_given_up(own.writer), Exemption::CustomerRemoved));
             (exemptions, format!("{}the newest write of {} {problem}", own.writer.0.prefix(), own.name))
         }));
         missing.into_iter().for_each(|(exemptions, detail)| self.find_unless(check, &exemptions, detail));
@@ -168,11 +168,11 @@ impl World {
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
         for (id, write) in ceph.store.holdings() {
             if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
-                exempted.push((write, Excuse::HostAway));
+                exempted.push((write, Exemption::HostAway));
             } else if state.leftovers().any(|(own, _)| own.vps == id && own.place.pool == SHARED) {
-                exempted.push((write, Excuse::RemovalDue));
+                exempted.push((write, Exemption::RemovalDue));
             } else if self.is_busy((Side::Source, id)) {
-                exempted.push((write, Excuse::TaskOpen));
+                exempted.push((write, Exemption::TaskOpen));
             }
         }
         for (side, host, disk) in self.disks() {
@@ -180,9 +180,9 @@ impl World {
             // The alert about a host that is away, or a task that is open, stands for its data.
             for (id, write) in disk.holdings() {
                 if !self.cluster(side).follows(host) {
-                    exempted.push((write, Excuse::HostAway));
+                    exempted.push((write, Exemption::HostAway));
                 } else if self.is_busy((side, id)) {
-                    exempted.push((write, Excuse::TaskOpen));
+                    exempted.push((write, Exemption::TaskOpen));
                 }
             }
             for point in state.points().filter(|point| point.place.host == host) {
@@ -191,7 +191,7 @@ impl World {
                 } else if let SnapshotPurpose::Labelled(label) = &point.keeper
                     && label.starts_with("before-rollback-")
                 {
-                    exempted.extend(self.contents(side, point).map(|write| (write, Excuse::BeforeRollback)));
+                    exempted.extend(self.contents(side, point).map(|write| (write, Exemption::BeforeRollback)));
                 }
             }
         }

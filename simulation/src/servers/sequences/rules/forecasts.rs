@@ -9,7 +9,7 @@ use projections::readiness;
 
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 /// The answer about one host.
 pub(in crate::servers::sequences) struct Forecast {
@@ -80,7 +80,7 @@ impl World {
                 Some(_) | None => {
                     self.judge.verdict.forecasts += 1;
                     if arrived_on != now_on {
-                        self.exemption(Check::ForecastWrong, Excuse::MovedOn);
+                        self.exemption(Check::ForecastWrong, Exemption::MovedOn);
                     }
                     continue;
                 }

@@ -10,7 +10,7 @@ use super::Guest;
 use crate::servers::sequences::link::{SITE, other_id};
 use crate::servers::sequences::messages::{has_trunks, registers};
 use crate::servers::sequences::world::{Server, Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 /// A server on the network, with its settings and the MAC address of its first card.
 pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
@@ -49,7 +49,7 @@ impl World {
             let is_untold = !*has_had_it && !self.source.follows(host);
             if !has_filter {
                 let detail = format!("{name} may call abroad again");
-                self.find_unless(Check::RestrictionLost, &[(is_untold, Excuse::HostAway)], detail);
+                self.find_unless(Check::RestrictionLost, &[(is_untold, Exemption::HostAway)], detail);
             }
         }
     }
@@ -95,7 +95,7 @@ impl World {
         let is_known = is_known
             && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
         if !with_trunks && !is_known {
-            self.exemption(Check::TrunkTwice, Excuse::OriginalUnknown);
+            self.exemption(Check::TrunkTwice, Exemption::OriginalUnknown);
         }
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
@@ -109,7 +109,7 @@ impl World {
         if is_last && is_cut_off && has_trunks(&then.options) {
             self.find_unless(
                 Check::TrunkLost,
-                &[(!is_certain, Excuse::OriginalUnknown)],
+                &[(!is_certain, Exemption::OriginalUnknown)],
                 format!("{} has no trunks, although its original is gone", self.name(new)),
             );
         }
@@ -164,7 +164,7 @@ impl World {
                 clashes.extend(
                     allowed
                         .first()
-                        .map(|own| (Check::AddressTwice, own.to_string(), Some(Excuse::SharedAddress))),
+                        .map(|own| (Check::AddressTwice, own.to_string(), Some(Exemption::SharedAddress))),
                 );
                 let clash = match forbidden.first() {
                     Some(address) => (Check::AddressTwice, address.to_string()),
@@ -189,7 +189,7 @@ impl World {
     }
 
     /// Each server that keeps an address announced counts, so that one's excuse covers no other.
-    fn announced_twice(&self) -> Vec<(Check, String, Option<Excuse>)> {
+    fn announced_twice(&self) -> Vec<(Check, String, Option<Exemption>)> {
         let announced = self.source.announced();
         let all = || {
             announced.iter().flat_map(|(host, claim)| {
@@ -212,13 +212,13 @@ impl World {
     }
 
     /// That each excuse has an end is checked at rest, under rule 5.
-    fn exemption_for(&self, one: Guest, other: Guest) -> Option<Excuse> {
+    fn exemption_for(&self, one: Guest, other: Guest) -> Option<Exemption> {
         let own = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
         let is_unheard = one.0 != other.0
             && !self
                 .has_heard_site_since(self.judge.taken.get(&other_id(other.2)).copied().unwrap_or(self.now));
         let is_split = self.is_split() && (one.0, one.2) == (other.0, other.2);
-        own.or(is_unheard.then_some(Excuse::SiteUnheard)).or(is_split.then_some(Excuse::SplitSwitch))
+        own.or(is_unheard.then_some(Exemption::SiteUnheard)).or(is_split.then_some(Exemption::SplitSwitch))
     }
 
     /// Checks the addresses of a server that a takeover of all has started. `present` are the
@@ -250,7 +250,7 @@ impl World {
                 .unwrap_or_default();
             self.find_unless(
                 Check::AddressChanged,
-                &[(is_unheard, Excuse::SiteUnheard)],
+                &[(is_unheard, Exemption::SiteUnheard)],
                 format!("{} had {had:?}, and gets {got:?}{robbed}", there.profile.name),
             );
         }

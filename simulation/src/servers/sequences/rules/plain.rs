@@ -13,7 +13,7 @@ use crate::servers::engine::HOST_WAIT;
 use crate::servers::phones::{PathFault, Freeze};
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 /// How long a host listens before it plugs a server in again, and a moment.
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
@@ -46,7 +46,7 @@ pub(in crate::servers::sequences) struct Paths {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn exempt_guest(&mut self, guest: Guest, exemption: Excuse) {
+    pub(in crate::servers::sequences) fn exempt_guest(&mut self, guest: Guest, exemption: Exemption) {
         self.judge.guests.insert(guest, Some(exemption));
     }
 
@@ -132,9 +132,9 @@ impl World {
             let is_asked_for =
                 |job: &Job| job.vps() == Some(id) && job.controls_start_and_stop() && !state.gives_way(job);
             let exemptions = [
-                (state.open_jobs().any(is_asked_for), Excuse::TaskOpen),
-                (!self.must_be_fenced(host, id), Excuse::MajorityLease),
-                (was_split, Excuse::SplitSwitch),
+                (state.open_jobs().any(is_asked_for), Exemption::TaskOpen),
+                (!self.must_be_fenced(host, id), Exemption::MajorityLease),
+                (was_split, Exemption::SplitSwitch),
             ];
             let detail = format!(
                 "{} is unplugged on h{host}, where phones could reach it",
@@ -198,7 +198,7 @@ impl World {
             let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
             let detail =
                 format!("{} fails over from h{from}, where it serves", self.name((Side::Source, id)));
-            self.find_unless(Check::NeedlessFailover, &[(was_split, Excuse::SplitSwitch)], detail);
+            self.find_unless(Check::NeedlessFailover, &[(was_split, Exemption::SplitSwitch)], detail);
         }
     }
 
@@ -210,7 +210,7 @@ impl World {
         let (from, name) = (job.at.host, self.name((Side::Source, id)));
         if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
             let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
-            let exemptions = [(!self.source.members().iter().any(is_open), Excuse::HostAway)];
+            let exemptions = [(!self.source.members().iter().any(is_open), Exemption::HostAway)];
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
             self.find_unless(Check::FailoverToNowhere, &exemptions, detail);
         }
@@ -220,8 +220,8 @@ impl World {
             .is(from, |own| own.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
         if self.is_well(from) && (has_run || is_back) {
             let exemptions = [
-                (!is_back && !self.must_be_fenced(from, id), Excuse::MajorityLease),
-                (!is_back && self.is_split(), Excuse::SplitSwitch),
+                (!is_back && !self.must_be_fenced(from, id), Exemption::MajorityLease),
+                (!is_back && self.is_split(), Exemption::SplitSwitch),
             ];
             self.find_unless(
                 Check::NeedlessFailover,

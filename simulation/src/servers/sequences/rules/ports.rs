@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use log_format::event::{InboundPorts, PortRange, Protocol, VpsOption, VpsSpec};
 
 use crate::servers::sequences::world::{Server, Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 /// The ports of TCP that people close.
 pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange { first: 20, last: 35 };
@@ -61,7 +61,7 @@ impl World {
             if !open.is_empty() {
                 let is_untold = was_never_seen && !self.source.follows(host);
                 let detail = format!("strangers reach the closed ports {open:?} of {name}");
-                self.find_unless(Check::PortReopened, &[(is_untold, Excuse::HostAway)], detail);
+                self.find_unless(Check::PortReopened, &[(is_untold, Exemption::HostAway)], detail);
             }
         }
     }

@@ -10,7 +10,7 @@ use super::Guest;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::link::other_id;
 use crate::servers::sequences::world::{Server, Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 /// How long a start that was ordered before a stop may be on its way.
 const IN_FLIGHT: Duration = Duration::from_secs(3);
@@ -185,7 +185,7 @@ impl World {
                 .guests
                 .iter_mut()
                 .filter(|((side, _, own), _)| (*side, *own) == (Side::Source, other_id(id)));
-            twins.for_each(|(_, exemption)| *exemption = Some(Excuse::SiteUnheard));
+            twins.for_each(|(_, exemption)| *exemption = Some(Exemption::SiteUnheard));
         } else if job.is_failback() {
             self.judge.taken.remove(&id);
             let desired_power = self.desired_power_of((Side::Site, other_id(id)));
@@ -236,7 +236,7 @@ impl World {
         if is_off {
             self.find_unless(
                 Check::SiteStartsOff,
-                &[(!self.site_could_know(server.1), Excuse::SiteUnheard), (is_up_to_site, Excuse::AtSite)],
+                &[(!self.site_could_know(server.1), Exemption::SiteUnheard), (is_up_to_site, Exemption::AtSite)],
                 format!("the site starts {}", self.name((Side::Site, id))),
             );
         }
@@ -263,7 +263,7 @@ impl World {
         }
     }
 
-    fn judge_start(&mut self, (side, host, id): Guest) -> Option<Excuse> {
+    fn judge_start(&mut self, (side, host, id): Guest) -> Option<Exemption> {
         let (own, server) = (self.cluster(side).machines.get(&host)?, (side, id));
         // The engine service starts only the servers that no other host has, so that excuses no twin.
         let (is_by_service, has_waited) =
@@ -281,18 +281,18 @@ impl World {
         let is_moved = self.state(side).open_jobs().any(|job| job.vps() == Some(id) && job.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
-            let exemptions = [(is_unheard, Excuse::SiteUnheard), (is_moved, Excuse::LiveMove)];
+            let exemptions = [(is_unheard, Exemption::SiteUnheard), (is_moved, Exemption::LiveMove)];
             self.find_unless(Check::StartedBesideSite, &exemptions, detail.clone());
         }
         if is_off {
             let exemptions = [
-                (self.now <= since + IN_FLIGHT, Excuse::StartInFlight),
-                (is_alone, Excuse::Alone),
-                (is_moved, Excuse::LiveMove),
+                (self.now <= since + IN_FLIGHT, Exemption::StartInFlight),
+                (is_alone, Exemption::Alone),
+                (is_moved, Exemption::LiveMove),
             ];
             self.find_unless(Check::StartedByItself, &exemptions, detail);
         }
-        (is_alone && !is_by_service).then_some(Excuse::Alone).or(taken_at.map(|_| Excuse::SiteUnheard))
+        (is_alone && !is_by_service).then_some(Exemption::Alone).or(taken_at.map(|_| Exemption::SiteUnheard))
     }
 
     pub(super) fn check_power(&mut self) {
@@ -308,9 +308,9 @@ impl World {
             let is_home = self.vps(server).is_some_and(|vps| vps.place.host == host);
             if is_off || !is_home || is_elsewhere {
                 let exemptions = [
-                    (!is_reached, Excuse::HostAway),
-                    (!is_off && is_home && !has_agreed, Excuse::SiteUnheard),
-                    (self.is_busy(server), Excuse::TaskOpen),
+                    (!is_reached, Exemption::HostAway),
+                    (!is_off && is_home && !has_agreed, Exemption::SiteUnheard),
+                    (self.is_busy(server), Exemption::TaskOpen),
                 ];
                 let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));
                 self.find_unless(Check::RunsOn, &exemptions, detail);
@@ -335,24 +335,24 @@ impl World {
         let is_at_site = self.site.state().vps(other_id(vps.id)).is_some()
             || self.source.state().taken_over_by(vps.id).is_some();
         let unsettled = [
-            (side == Side::Source && is_at_site, Excuse::AtSite),
-            (!cluster.follows(vps.place.host), Excuse::HostAway),
-            (self.is_busy(server), Excuse::TaskOpen),
-            (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Excuse::SiteUnheard),
+            (side == Side::Source && is_at_site, Exemption::AtSite),
+            (!cluster.follows(vps.place.host), Exemption::HostAway),
+            (self.is_busy(server), Exemption::TaskOpen),
+            (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Exemption::SiteUnheard),
         ];
         let runs =
             cluster.site.engines.get(&vps.place.host).is_some_and(|own| own.is_plugged_in(vps.id, self.now));
         match self.desired_power_of(server) {
             DesiredPower::Unknown => {
-                self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Excuse::DesiredPowerUnknown);
+                self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
                 if unsettled.iter().all(|(applies, _)| !applies) {
                     self.desire_current_power(server, vps.is_on);
                 }
             }
             DesiredPower::On if !runs => {
                 let faults = [
-                    (self.waits_for_ceph(side, &vps.place), Excuse::CephStalled),
-                    (self.volume(server, vps.place.host).is_none(), Excuse::NoVolume),
+                    (self.waits_for_ceph(side, &vps.place), Exemption::CephStalled),
+                    (self.volume(server, vps.place.host).is_none(), Exemption::NoVolume),
                 ];
                 let detail = format!("{}{} does not run", side.prefix(), vps.profile.name);
                 self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);

@@ -8,7 +8,7 @@ use projections::decide::Job;
 use super::DesiredPower;
 use crate::servers::sequences::link::other_id;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 impl World {
     pub(super) fn note_undeletion(&mut self, id: VpsId) {
@@ -62,8 +62,8 @@ impl World {
             || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.fault_at + lasted;
         let exemptions = [
-            (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Excuse::HostAway),
-            (has_fault, Excuse::NoForecast),
+            (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Exemption::HostAway),
+            (has_fault, Exemption::NoForecast),
         ];
         let detail = format!("the failover of {} to h{} fails", self.name((Side::Source, id)), to.host);
         self.find_unless(Check::PromiseBroken, &exemptions, detail);

@@ -13,7 +13,7 @@ use crate::servers::engine::SHARED;
 use crate::servers::sequences::servers::describe;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
-use crate::servers::sequences::{Check, Excuse};
+use crate::servers::sequences::{Check, Exemption};
 
 impl World {
     pub(super) fn waits_for_ceph(&self, side: Side, place: &PoolRef) -> bool {
@@ -43,7 +43,7 @@ impl World {
         {
             let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
             if was_in_ceph && *outcome != JobOutcome::Completed {
-                self.exemption(Check::WriteMissed, Excuse::RollbackFailed);
+                self.exemption(Check::WriteMissed, Exemption::RollbackFailed);
             }
         }
     }
@@ -80,9 +80,9 @@ impl World {
     pub(super) fn check_images(&mut self) {
         let (state, ceph) = (self.source.state(), &self.source.site.ceph);
         let exemptions = [
-            (!self.source.has_leader(), Excuse::NoLeader),
-            (!ceph.stalled.is_empty(), Excuse::CephStalled),
-            (state.open_jobs().next().is_some(), Excuse::TaskOpen),
+            (!self.source.has_leader(), Exemption::NoLeader),
+            (!ceph.stalled.is_empty(), Exemption::CephStalled),
+            (state.open_jobs().next().is_some(), Exemption::TaskOpen),
         ];
         let lost = state
             .points_in_pools()
@@ -103,7 +103,7 @@ impl World {
             });
             self.find_unless(
                 Check::StrayData,
-                &[[(is_due, Excuse::RemovalDue)].as_slice(), &exemptions].concat(),
+                &[[(is_due, Exemption::RemovalDue)].as_slice(), &exemptions].concat(),
                 format!("Ceph keeps {what} of {}", self.name((Side::Source, id))),
             );
         }

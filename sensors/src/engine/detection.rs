@@ -30,7 +30,7 @@ const REPORT_SECONDS: u64 = 3_600;
 
 /// An accusation of a source by a rule.
 #[derive(Debug, Clone)]
-pub(super) struct Charge {
+pub(super) struct Detection {
     pub(super) rule: Rule,
     pub(super) attack: AttackKind,
     pub(super) evidence: Evidence,
@@ -47,7 +47,7 @@ pub(super) struct Charge {
     pub(super) most: Sanction,
 }
 
-impl Charge {
+impl Detection {
     pub(super) fn new(rule: Rule, attack: AttackKind, is_proven: bool, count: u32) -> Self {
         let most = if rule == Rule::Dns || (!is_proven && matches!(rule, Rule::Tftp | Rule::RequestRate)) {
             Sanction::Shape
@@ -85,132 +85,132 @@ impl Charge {
 
 impl Engine {
     /// Charges the source of a message.
-    pub(super) fn charge_message(
+    pub(super) fn detect_in_message(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        charge: Charge,
+        detection: Detection,
         findings: &mut Vec<Finding>,
     ) {
-        self.charge_quoting(captured, (charge, None), findings);
+        self.detect_quoting(captured, (detection, None), findings);
     }
 
     /// Charges the source of a message with `agent`, if the message has several user agents.
     #[cold]
-    pub(super) fn charge_quoting(
+    pub(super) fn detect_quoting(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        (mut charge, agent): (Charge, Option<&[u8]>),
+        (mut detection, agent): (Detection, Option<&[u8]>),
         findings: &mut Vec<Finding>,
     ) {
-        self.corroborate(captured.path.source, &mut charge);
+        self.corroborate(captured.path.source, &mut detection);
         // Repeated packets of a reported attack must not cost a quotation each.
         let source = captured.path.source;
-        let is_excused = charge.most == Sanction::Observe || self.is_excused(captured.path);
-        let place = if is_excused { Place::Excused } else { Place::Whole };
+        let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
+        let place = if is_exempted { Place::Exempted } else { Place::Whole };
         let subject = (Subject::of(source), place);
-        let is_news = || self.reports.is_news(subject, charge.rule, charge.evidence, captured.seen.now);
-        if self.setting.policy.is_on_for(charge.rule, captured.path.victim) && is_news() {
-            let mut charge = charge.quoting(captured);
+        let is_news = || self.reports.is_news(subject, detection.rule, detection.evidence, captured.seen.now);
+        if self.setting.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
+            let mut detection = detection.quoting(captured);
             if let Some(agent) = agent {
-                charge.agent = Text::new(agent);
+                detection.agent = Text::new(agent);
             }
-            if charge.agent.is_empty()
+            if detection.agent.is_empty()
                 && let Some(source) = self.sources.get(captured.path.source)
             {
-                charge.agent = self.agents.name(source.agent);
+                detection.agent = self.agents.name(source.agent);
             }
-            self.charge((captured.path, captured.source_port), charge, captured.seen, findings);
+            self.detection((captured.path, captured.source_port), detection, captured.seen, findings);
         }
     }
 
     /// Charges a source, after a wait if it may be a gateway that starts.
     #[cold]
-    pub(super) fn charge(
+    pub(super) fn detection(
         &mut self,
         place: (Path, u16),
-        charge: Charge,
+        detection: Detection,
         mut seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        if charge.rule == Rule::Enumeration {
-            if self.may_be_removed_accounts(place.0, &charge, seen) {
-                return self.await_success(place, charge, seen, findings);
+        if detection.rule == Rule::Enumeration {
+            if self.may_be_removed_accounts(place.0, &detection, seen) {
+                return self.await_success(place, detection, seen, findings);
             }
             seen = self.stop_waiting((place.0, Rule::Enumeration), seen);
         }
-        self.charge_at_once(place, charge, seen, findings);
+        self.apply_without_waiting(place, detection, seen, findings);
     }
 
     /// Charges a source as the rule's mode says.
-    pub(super) fn charge_at_once(
+    pub(super) fn apply_without_waiting(
         &mut self,
         (path, source_port): (Path, u16),
-        charge: Charge,
+        detection: Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        match self.setting.policy.mode_for(charge.rule, path.victim) {
+        match self.setting.policy.mode_for(detection.rule, path.victim) {
             Mode::Off => return,
             Mode::Observe => {
-                let about = (NoteKind::RuleObserved, charge.rule as u64);
-                return self.note((path, source_port), about, (&charge, seen), findings);
+                let about = (NoteKind::RuleObserved, detection.rule as u64);
+                return self.note((path, source_port), about, (&detection, seen), findings);
             }
             Mode::Enforce => {}
         }
-        if charge.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &charge, seen) {
+        if detection.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &detection, seen) {
             if !self.sources.get(path.source).is_some_and(|source| source.seeks_registrar()) {
-                self.note((path, source_port), (NoteKind::Monitoring, 0), (&charge, seen), findings);
+                self.note((path, source_port), (NoteKind::Monitoring, 0), (&detection, seen), findings);
             }
             return;
         }
-        self.convict((path, source_port), charge, seen, findings);
+        self.apply_detection((path, source_port), detection, seen, findings);
     }
 
     /// Lets a charge take effect, as far as the source's standing allows.
-    pub(super) fn convict(
+    pub(super) fn apply_detection(
         &mut self,
         (path, source_port): (Path, u16),
-        mut charge: Charge,
+        mut detection: Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        match self.consequence((path, source_port), &charge, seen) {
-            Consequence::Verdict(scope) => charge.scope = scope,
+        match self.consequence((path, source_port), &detection, seen) {
+            Consequence::Verdict(scope) => detection.scope = scope,
             Consequence::Note(kind) => {
-                let about = (kind, charge.rule as u64);
-                return self.note((path, source_port), about, (&charge, seen), findings);
+                let about = (kind, detection.rule as u64);
+                return self.note((path, source_port), about, (&detection, seen), findings);
             }
             Consequence::Nothing => return,
         }
-        self.corroborate(path.source, &mut charge);
-        let spared = self.narrow(path, &mut charge, seen);
-        let (sanction, seconds) = self.sanction_for(path, &charge);
-        let place = Place::of(charge.scope, path.victim, sanction == Sanction::Observe);
+        self.corroborate(path.source, &mut detection);
+        let spared = self.narrow(path, &mut detection, seen);
+        let (sanction, seconds) = self.sanction_for(path, &detection);
+        let place = Place::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
             path.source,
             if let Place::Network(length) = place { length } else { Subject::OWN },
         );
-        let evidence = (charge.evidence, seconds);
-        let Some(seconds) = self.reports.verdict((subject, place), charge.rule, evidence, seen.now) else {
+        let evidence = (detection.evidence, seconds);
+        let Some(seconds) = self.reports.verdict((subject, place), detection.rule, evidence, seen.now) else {
             return;
         };
         self.statistics.attacks += 1;
         if let Some(source) = self.sources.enter(path.source, seen.now) {
-            source.is_charged = true;
+            source.is_detected = true;
         }
-        let wider = self.port_closed(path, &charge, seen);
+        let wider = self.port_closed(path, &detection, seen);
         let verdict =
-            Verdict { spared, ..self.verdict((path, source_port), charge, (sanction, seconds), seen) };
+            Verdict { spared, ..self.verdict((path, source_port), detection, (sanction, seconds), seen) };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
         if let Some(wider) = wider {
-            self.convict((path, source_port), wider, seen, findings);
+            self.apply_detection((path, source_port), wider, seen, findings);
         }
     }
 
     /// The scope that a drop may have. One at an address with phones holds at the victim only.
     pub(super) fn scope_for(&self, path: Path, (scope, most): (Scope, Sanction), seen: PacketContext) -> Scope {
-        let drops = Sanction::SoftBlock <= most && !self.is_excused(path) && !self.is_between_servers;
+        let drops = Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
         match scope {
@@ -221,14 +221,14 @@ impl Engine {
     }
 
     /// Gives a charge that scope. Returns the phones that its drop goes around.
-    fn narrow(&self, path: Path, charge: &mut Charge, seen: PacketContext) -> Vec<SocketAddr> {
-        charge.scope = self.scope_for(path, (charge.scope, charge.most), seen);
-        if charge.scope != Scope::AroundPhones {
+    fn narrow(&self, path: Path, detection: &mut Detection, seen: PacketContext) -> Vec<SocketAddr> {
+        detection.scope = self.scope_for(path, (detection.scope, detection.most), seen);
+        if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
         let is_unsure = self.has_business(path, seen) && self.neighbours((path, 0), seen).is_unsure;
         let Some(mut spared) = self.protected.spared(path, seen.now).filter(|_| !is_unsure) else {
-            (charge.scope, charge.most, charge.is_over_budget) = (Scope::Address, Sanction::Observe, true);
+            (detection.scope, detection.most, detection.is_over_budget) = (Scope::Address, Sanction::Observe, true);
             return Vec::new();
         };
         spared.extend(self.trunk_ports(path, seen).map(|port| SocketAddr::new(path.source, port)));
@@ -239,27 +239,27 @@ impl Engine {
 
     /// Notes a verdict. If it closes one port too many, returns the charge against all ports at
     /// which nothing works.
-    fn port_closed(&mut self, path: Path, charge: &Charge, seen: PacketContext) -> Option<Charge> {
-        let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = charge.scope else { return None };
-        if charge.evidence == Evidence::Unproven || !self.has_business(path, seen) {
+    fn port_closed(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> Option<Detection> {
+        let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else { return None };
+        if detection.evidence == Evidence::Unproven || !self.has_business(path, seen) {
             return None;
         }
         // The counts of the other rules are those of the address, and must not hit its next port.
         self.sources.forget(path.source);
         self.prefix_walk.forget(path.source, seen.now);
-        let wider = Charge { scope: Scope::Address, is_over_budget: true, ..charge.clone() };
+        let wider = Detection { scope: Scope::Address, is_over_budget: true, ..detection.clone() };
         self.protected.close(path, port, seen.now).then_some(wider)
     }
 
     pub(super) fn verdict(
         &self,
         (path, source_port): (Path, u16),
-        charge: Charge,
+        detection: Detection,
         (sanction, seconds): (Sanction, u64),
         seen: PacketContext,
     ) -> Verdict {
-        let Charge { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
-            charge;
+        let Detection { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
+            detection;
         Verdict {
             observed: AttackObserved {
                 source: path.source,
@@ -292,7 +292,7 @@ impl Engine {
         &mut self,
         (path, source_port): (Path, u16),
         (kind, about): (NoteKind, u64),
-        (charge, seen): (&Charge, PacketContext),
+        (detection, seen): (&Detection, PacketContext),
         findings: &mut Vec<Finding>,
     ) {
         let is_of_victim = matches!(
@@ -315,12 +315,12 @@ impl Engine {
             source_port,
             victim: path.victim,
             victim_port: path.victim_port,
-            attack: charge.attack,
-            rule: has_rule.then_some(charge.rule),
-            account: charge.account.clone(),
-            user_agent: charge.agent.clone(),
-            count: charge.count,
-            line: charge.line.clone(),
+            attack: detection.attack,
+            rule: has_rule.then_some(detection.rule),
+            account: detection.account.clone(),
+            user_agent: detection.agent.clone(),
+            count: detection.count,
+            line: detection.line.clone(),
         };
         findings.push(Finding::Note(Note { observed, packet: seen.packet, at: seen.at }));
     }
@@ -339,7 +339,7 @@ impl Engine {
     }
 
     /// Whether offences on this path are reported but never sanctioned.
-    pub(super) fn is_excused(&self, path: Path) -> bool {
+    pub(super) fn is_exempted(&self, path: Path) -> bool {
         self.setting.is_allowed(path.source)
             || self.is_from_inside(path)
             || self.setting.policy.partitions.allows(path.source, path.victim)
@@ -347,23 +347,23 @@ impl Engine {
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not
     /// exist.
-    fn corroborate(&mut self, source: IpAddr, charge: &mut Charge) {
-        if charge.evidence == Evidence::Proven
+    fn corroborate(&mut self, source: IpAddr, detection: &mut Detection) {
+        if detection.evidence == Evidence::Proven
             && self.sources.get(source).is_some_and(|source| source.is_decoyed)
         {
-            charge.evidence = Evidence::Corroborated;
+            detection.evidence = Evidence::Corroborated;
         }
     }
 
     /// The sanction for a charge, and its duration in seconds.
-    fn sanction_for(&self, path: Path, charge: &Charge) -> (Sanction, u64) {
+    fn sanction_for(&self, path: Path, detection: &Detection) -> (Sanction, u64) {
         let policy = &self.setting.policy;
-        let (sanction, seconds) = match (charge.evidence, charge.rule) {
+        let (sanction, seconds) = match (detection.evidence, detection.rule) {
             (Evidence::Unproven, Rule::BlockedUserAgent) => {
                 (Sanction::SoftBlock, policy.agent_soft_block_seconds)
             }
             (Evidence::Unproven, _) => (Sanction::SoftBlock, policy.soft_block_seconds),
-            (Evidence::Proven | Evidence::Corroborated, _) => match charge.scope {
+            (Evidence::Proven | Evidence::Corroborated, _) => match detection.scope {
                 // The cluster prolongs it for repeated offences.
                 Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
                     (Sanction::Block, policy.soft_block_seconds)
@@ -371,12 +371,12 @@ impl Engine {
                 Scope::Address | Scope::Prefix(_) => (Sanction::Block, policy.block_seconds),
             },
         };
-        if self.is_excused(path) {
+        if self.is_exempted(path) {
             return (Sanction::Observe, policy.soft_block_seconds);
         }
-        if charge.is_over_budget && charge.most == Sanction::Observe {
+        if detection.is_over_budget && detection.most == Sanction::Observe {
             return (Sanction::Observe, REPORT_SECONDS);
         }
-        if charge.most < sanction { (charge.most, policy.soft_block_seconds) } else { (sanction, seconds) }
+        if detection.most < sanction { (detection.most, policy.soft_block_seconds) } else { (sanction, seconds) }
     }
 }
