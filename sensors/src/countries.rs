@@ -20,7 +20,7 @@ use thiserror::Error;
 
 use self::borders::Borders;
 use self::tree::{Endless, Part, Tree};
-pub use self::trial::Unfit;
+pub use self::trial::Unsuitable;
 
 /// Maximum size of a database. A country database has about eight million bytes.
 pub const MAX_COUNTRIES_BYTES: usize = 64 * 1024 * 1024;

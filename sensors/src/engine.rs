@@ -21,7 +21,7 @@ mod reports;
 mod request;
 mod servers;
 mod service;
-mod setting;
+mod prepared;
 mod silence;
 mod standing;
 mod strike;
@@ -79,7 +79,7 @@ use effects::Effects;
 use guest_reports::TlsClients;
 use neighbours::Neighbours;
 use servers::Suspicion;
-use setting::{Origin, Setting};
+use prepared::{Origin, PreparedPolicy};
 use silence::Silence;
 use waiting::Waiting;
 
@@ -93,7 +93,7 @@ const SOURCES_COUNTED: usize = 65_536;
 /// a few MiB when idle.
 pub struct Engine {
     key: Key,
-    setting: Setting,
+    prepared: PreparedPolicy,
     timeline: Timeline,
     fragments: Fragments,
     streams: Streams,
@@ -137,7 +137,7 @@ pub struct Engine {
     counted: HashSet<Subject, Key>,
     statistics: Statistics,
     has_suspect: bool,
-    clues: coverage::Clues,
+    coverage_hints: coverage::CoverageHints,
     service: Reader,
     recorder: Recorder,
     /// The MAC address that sent the current frame, as a number; 0 if it is not known.
@@ -244,11 +244,11 @@ impl Engine {
             counted: HashSet::with_hasher(key),
             statistics: Statistics::default(),
             has_suspect: false,
-            clues: coverage::Clues::default(),
+            coverage_hints: coverage::CoverageHints::default(),
             service: Reader::new(&policy.followed, key),
             recorder: Recorder::new(key),
             sender: 0,
-            setting: Setting::new(policy),
+            prepared: PreparedPolicy::new(policy),
         }
     }
 
@@ -259,7 +259,7 @@ impl Engine {
         self.streams.set_websocket_ports(policy.websocket_ports.clone());
         self.servers = Servers::new(&policy.servers, self.key);
         self.service.follow(&policy.followed);
-        self.setting = Setting::new(policy);
+        self.prepared = PreparedPolicy::new(policy);
         self.follow_servers();
     }
 
@@ -285,7 +285,7 @@ impl Engine {
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let leaves_guest = !self.setting.guests.is_empty() && guests::leaves(frame, &self.setting.guests);
+        let leaves_guest = !self.prepared.guests.is_empty() && guests::leaves(frame, &self.prepared.guests);
         let card = self.servers.card_of(frame);
         if self.service.is_on() {
             self.sender = crate::servers::sender_of(frame).unwrap_or(0);
@@ -375,7 +375,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) -> bool {
         let passes =
-            || self.setting.policy.partitions.lets_through(source, to) || self.effects.is_reached(to);
+            || self.prepared.policy.partitions.lets_through(source, to) || self.effects.is_reached(to);
         match self.blocked.check(source, seen.now, passes) {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {
@@ -428,10 +428,10 @@ impl Engine {
     fn datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let ends =
             || [(datagram.source, datagram.source_port), (datagram.destination, datagram.destination_port)];
-        if self.setting.is_forwarded(Protocol::Udp, ends) {
+        if self.prepared.is_forwarded(Protocol::Udp, ends) {
             return;
         }
-        let ports = &self.setting.sip;
+        let ports = &self.prepared.sip;
         let is_sip = ports.has(datagram.destination_port) || ports.has(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
         if is_sip && (datagram.source_port != DNS || reads_as_sip(datagram.payload)) {
@@ -451,12 +451,12 @@ impl Engine {
     fn segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
         if self
-            .setting
+            .prepared
             .is_forwarded(Protocol::Tcp, || [(source, source_port), (destination, destination_port)])
         {
             return;
         }
-        let ports = &self.setting.watched_tcp;
+        let ports = &self.prepared.watched_tcp;
         if !ports.has(destination_port) && !ports.has(source_port) {
             return self.cover_segment(segment, seen);
         }
@@ -479,7 +479,7 @@ impl Engine {
                     let client = (segment.path(), source_port);
                     self.not_sip(client, (&line, is_proven), seen, findings);
                 }
-                StreamItem::TlsClientHello { is_proven } if !self.setting.tls.has(destination_port) => {
+                StreamItem::TlsClientHello { is_proven } if !self.prepared.tls.has(destination_port) => {
                     let client = (segment.path(), source_port);
                     self.not_sip(client, (b"(TLS)", is_proven), seen, findings);
                 }
@@ -494,7 +494,7 @@ impl Engine {
         if self.service.is_on() {
             self.follow_segment(segment, seen);
         }
-        if self.setting.tls.has(destination_port) {
+        if self.prepared.tls.has(destination_port) {
             self.note_tls_client(segment, has_hello, seen);
         }
         self.cover_segment(segment, seen);
@@ -571,7 +571,7 @@ impl Engine {
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        let ports = self.setting.ports(origin);
+        let ports = self.prepared.ports(origin);
         let is_to_sip = ports.has(datagram.destination_port);
         let is_from_sip = ports.has(datagram.source_port);
         let is_proven = origin.is_proven();
@@ -623,7 +623,7 @@ impl Engine {
         };
         is_local
             || is_group
-            || self.setting.is_never(source)
+            || self.prepared.is_never(source)
             || self.outbound.has(source, path.victim, self.timeline.now())
     }
 

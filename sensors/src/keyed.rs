@@ -53,18 +53,18 @@ impl BuildHasher for Key {
 pub(crate) struct Hashed;
 
 impl BuildHasher for Hashed {
-    type Hasher = AsItIs;
+    type Hasher = IdentityHasher;
 
     #[inline]
-    fn build_hasher(&self) -> AsItIs {
-        AsItIs(0)
+    fn build_hasher(&self) -> IdentityHasher {
+        IdentityHasher(0)
     }
 }
 
 /// Returns the number it is given.
-pub(crate) struct AsItIs(u64);
+pub(crate) struct IdentityHasher(u64);
 
-impl Hasher for AsItIs {
+impl Hasher for IdentityHasher {
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = self.0.rotate_left(8) ^ u64::from(*byte);

@@ -49,12 +49,12 @@ mod websocket;
 
 pub use capture::{LiveCapture, OpenCapture, filter, is_marked};
 pub use countries::sample::database as sample_countries;
-pub use countries::{Countries, CountriesError, MAX_COUNTRIES_BYTES, Networks, Unfit};
+pub use countries::{Countries, CountriesError, MAX_COUNTRIES_BYTES, Networks, Unsuitable};
 pub use detect::deltas::Rejection;
 pub use duplicates::Duplicates;
 pub use engine::Engine;
-pub use engine::coverage::{Coverage, Vicinity};
-pub use engine::effects::{BlockNews, Reach};
+pub use engine::coverage::{Coverage, LocalNetworks};
+pub use engine::effects::{BlockChange, Reach};
 pub use frame::{Frame, LinkType};
 pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};

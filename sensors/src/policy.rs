@@ -9,7 +9,7 @@ use log_format::event::{PortRange, Rule, Text};
 use serde::{Deserialize, Serialize};
 
 pub use crate::detect::meter::Rate;
-use crate::engine::coverage::Vicinity;
+use crate::engine::coverage::LocalNetworks;
 use crate::servers::VirtualServer;
 
 /// Port of TFTP requests (RFC 1350, 4).
@@ -127,7 +127,8 @@ pub struct Policy {
     /// The protected systems with rules of their own.
     pub systems: BTreeMap<IpAddr, SystemRules>,
     /// Where this machine is. No rule uses it, only the search for unprotected traffic.
-    pub vicinity: Vicinity,
+    #[serde(rename = "vicinity")]
+    pub local_networks: LocalNetworks,
 }
 
 /// What differs for attacks on one protected system.
@@ -261,7 +262,7 @@ impl Default for Policy {
             guests: Vec::new(),
             servers: Vec::new(),
             systems: BTreeMap::new(),
-            vicinity: Vicinity::default(),
+            local_networks: LocalNetworks::default(),
         }
     }
 }

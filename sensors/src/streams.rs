@@ -15,7 +15,7 @@
 //! end acknowledged its data. From then on, segments with other sequence numbers are ignored.
 
 mod connection;
-mod cutter;
+mod framer;
 mod order;
 
 use std::collections::HashMap;
@@ -27,7 +27,7 @@ use crate::keyed::Key;
 use crate::table::{Fill, Table};
 use crate::transaction::Path;
 use connection::{Connection, Ends, Half, HalfOpen, Side, end, ends_of};
-use cutter::{Cutter, Service};
+use framer::{Framer, Service};
 use order::{MAX_DISTANCE, Order, Placed, length_of};
 
 /// Maximum number of connections without an answer. At 250,000 SYNs a second, each stays for an
@@ -257,7 +257,7 @@ impl Streams {
     pub(crate) fn has_tls_data(&mut self, direction: &Direction) -> bool {
         let (ends, side) = ends_of(direction);
         let half = self.connection_mut(&ends).map(|connection| connection.half_mut(side));
-        half.is_some_and(|half| half.is_proven && half.cutter.tls().is_some_and(|records| records.has_data()))
+        half.is_some_and(|half| half.is_proven && half.framer.tls().is_some_and(|records| records.has_data()))
     }
 
     /// Whether the sender is the client of a connection, and its address is proven.
@@ -340,7 +340,7 @@ impl Streams {
             let before = connection.held();
             let (_, other) = connection.halves_mut(side);
             other.order.forget();
-            other.cutter.skip_gap();
+            other.framer.skip_gap();
             self.count_bytes(ends, before);
             self.lost += 1;
         }
@@ -360,7 +360,7 @@ impl Streams {
             // The segment may be forged.
             return;
         }
-        let placed = half.order.place(begin, segment.payload, &mut half.cutter);
+        let placed = half.order.place(begin, segment.payload, &mut half.framer);
         if segment.has(FIN) {
             half.order.ends(begin.wrapping_add(length_of(segment.payload)));
         }
@@ -406,14 +406,14 @@ impl Streams {
             [(half_open.client, Some(half_open.opened)), (half_open.client.other(), half_open.answered)];
         for (side, number) in numbers {
             let Some(number) = number else { continue };
-            let (order, cutter) = (Order::opened(number), Cutter::new(service, true));
-            *connection.half_mut(side) = Half { order, cutter, opened: Some(number), is_proven: false };
+            let (order, framer) = (Order::opened(number), Framer::new(service, true));
+            *connection.half_mut(side) = Half { order, framer, opened: Some(number), is_proven: false };
         }
         connection
     }
 
     fn picked_up(&self, ends: &Ends, client: Side) -> Connection {
-        let half = || Half { cutter: Cutter::new(self.service(ends), false), ..Half::default() };
+        let half = || Half { framer: Framer::new(self.service(ends), false), ..Half::default() };
         Connection { client, low: half(), high: half(), is_settled: false, is_tls_reported: false }
     }
 

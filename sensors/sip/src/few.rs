@@ -5,14 +5,14 @@ use crate::header::{HeaderName, Values};
 /// Any number of values in order of appearance, in constant memory. The first one is stored; the
 /// others are searched in the message each time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Few<'a> {
+pub struct HeaderValues<'a> {
     pub(crate) first: Option<&'a [u8]>,
     /// The headers after the first value; empty if it is the only one.
     pub(crate) others: &'a [u8],
     pub(crate) name: HeaderName,
 }
 
-impl<'a> Few<'a> {
+impl<'a> HeaderValues<'a> {
     /// All of them, in order.
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {

@@ -99,7 +99,7 @@ pub struct Header<'a> {
 #[derive(Debug, Clone)]
 pub struct Headers<'a> {
     block: &'a [u8],
-    feeds: scan::Feeds<'a>,
+    feeds: scan::LineFeeds<'a>,
     offset: usize,
     is_finished: bool,
 }
@@ -108,7 +108,7 @@ impl<'a> Headers<'a> {
     /// Reads the bytes after the start line.
     #[inline]
     pub(crate) fn new(block: &'a [u8]) -> Self {
-        Self { block, feeds: scan::Feeds::new(block), offset: 0, is_finished: false }
+        Self { block, feeds: scan::LineFeeds::new(block), offset: 0, is_finished: false }
     }
 
     /// Whether the blank line was seen.

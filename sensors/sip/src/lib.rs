@@ -31,7 +31,7 @@ mod via;
 pub use address::{NameAddr, Uri};
 pub use auth::{Challenge, Credentials, unescaped};
 pub use defect::{Defect, Defects, ErrorKind, ParseError};
-pub use few::Few;
+pub use few::HeaderValues;
 pub use header::{Header, HeaderName, Headers};
 pub use message::{CSeq, MAX_SCANNED, Message, parse};
 pub use shape::{Shape, shape};

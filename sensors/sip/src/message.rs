@@ -3,7 +3,7 @@
 use crate::address::NameAddr;
 use crate::auth::{Challenge, Credentials};
 use crate::defect::{Defect, Defects, ErrorKind, ParseError};
-use crate::few::Few;
+use crate::few::HeaderValues;
 use crate::header::{self, HeaderName, Headers};
 use crate::start_line::{self, StartLine};
 use crate::via::{Branch, Via};
@@ -35,7 +35,7 @@ pub struct Message<'a> {
     /// Its defects.
     pub defects: Defects,
     /// Every User-Agent header.
-    pub user_agents: Few<'a>,
+    pub user_agents: HeaderValues<'a>,
     block: &'a [u8],
     body: &'a [u8],
     /// Start and end in the block of the first value of each kind, with its blanks. Most values are
@@ -91,7 +91,7 @@ impl<'a> Message<'a> {
         Self {
             start,
             defects: Defects::new(),
-            user_agents: Few { first: None, others: &[], name: HeaderName::UserAgent },
+            user_agents: HeaderValues { first: None, others: &[], name: HeaderName::UserAgent },
             block,
             body: &[],
             places: [(0, 0); _],
@@ -213,10 +213,10 @@ impl<'a> Message<'a> {
 
     /// All values of a kind.
     #[inline(always)]
-    fn values(&self, kind: HeaderName) -> Few<'a> {
+    fn values(&self, kind: HeaderName) -> HeaderValues<'a> {
         let first = self.places.get(kind as usize).filter(|_| self.repeated & kind.bit() != 0);
         let others = first.map_or(&[][..], |(_, end)| scan::split(self.block, usize::from(*end)).1);
-        Few { first: self.value(kind), others, name: kind }
+        HeaderValues { first: self.value(kind), others, name: kind }
     }
 
     /// The method of a request.

@@ -20,7 +20,7 @@ pub(crate) const BLOCK: usize = 64;
 
 /// The places of all line feeds, in order. Reads 64 bytes at a time, only as needed.
 #[derive(Debug, Clone)]
-pub(crate) struct Feeds<'a> {
+pub(crate) struct LineFeeds<'a> {
     bytes: &'a [u8],
     /// Start of the current block.
     block: usize,
@@ -28,14 +28,14 @@ pub(crate) struct Feeds<'a> {
     marks: u64,
 }
 
-impl<'a> Feeds<'a> {
+impl<'a> LineFeeds<'a> {
     #[inline]
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, block: 0, marks: feeds_from(bytes, 0) }
     }
 }
 
-impl Iterator for Feeds<'_> {
+impl Iterator for LineFeeds<'_> {
     type Item = usize;
 
     #[inline(always)]
@@ -329,7 +329,7 @@ mod tests {
                 }
                 let plain = bytes.iter().position(|byte| *byte == b'\n');
                 assert_eq!(find(&bytes, b'\n'), plain);
-                assert!(Feeds::new(&bytes).eq(plain));
+                assert!(LineFeeds::new(&bytes).eq(plain));
                 assert_eq!(find_either(&bytes, b'\n', b':'), plain);
                 assert_eq!(find_either(&bytes, b':', b'\n'), plain);
             }

@@ -27,7 +27,7 @@ const REGIONS: [u16; 5] = [0x2400, 0x2600, 0x2800, 0x2a00, 0x2c0f];
 
 /// Why a database cannot replace the current one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-pub enum Unfit {
+pub enum Unsuitable {
     /// It has too few countries.
     #[error(
         "it has only {countries} countries in a sample of {SAMPLE} addresses; use a database of the whole world"
@@ -65,23 +65,23 @@ pub enum Unfit {
 impl Countries {
     /// Compares this database with the current one, if there is one. [`Unfit::Changed`] comes last,
     /// because an administrator can override it.
-    pub fn examine(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unfit> {
+    pub fn examine(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
         let built_at = self.built_at();
         if now.after(AHEAD) < built_at {
-            return Err(Unfit::FromFuture { built_at });
+            return Err(Unsuitable::FromFuture { built_at });
         }
         let mut countries: Vec<Country> = sample_v4().filter_map(|address| self.of(address)).collect();
         countries.sort_unstable();
         countries.dedup();
         if countries.len() < MIN_COUNTRIES {
-            return Err(Unfit::FewCountries { countries: countries.len() });
+            return Err(Unsuitable::FewCountries { countries: countries.len() });
         }
         let Some(current) = current else { return Ok(()) };
         if built_at < current.built_at() {
-            return Err(Unfit::Older { built_at, current: current.built_at() });
+            return Err(Unsuitable::Older { built_at, current: current.built_at() });
         }
         let percent = self.changed(current, sample_v4()).max(self.changed(current, sample_v6()));
-        if MAX_CHANGED_PERCENT < percent { Err(Unfit::Changed { percent }) } else { Ok(()) }
+        if MAX_CHANGED_PERCENT < percent { Err(Unsuitable::Changed { percent }) } else { Ok(()) }
     }
 
     /// The percentage of known addresses whose country differs between the databases.
@@ -160,25 +160,25 @@ mod tests {
         let examined = |new: Countries, now| new.examine(Some(&current), now).unwrap_err();
         assert_eq!(
             examined(world(code, days(9)), days(30)),
-            Unfit::Older { built_at: days(9), current: days(10) }
+            Unsuitable::Older { built_at: days(9), current: days(10) }
         );
-        assert_eq!(examined(world(code, days(30)), days(28)), Unfit::FromFuture { built_at: days(30) });
+        assert_eq!(examined(world(code, days(30)), days(28)), Unsuitable::FromFuture { built_at: days(30) });
         assert_eq!(
             examined(world(|_| "US".to_owned(), days(30)), days(30)),
-            Unfit::FewCountries { countries: 1 }
+            Unsuitable::FewCountries { countries: 1 }
         );
         let shifted = examined(world(|at| code(at + 1), days(30)), days(30));
-        assert_eq!(shifted, Unfit::Changed { percent: 100 });
+        assert_eq!(shifted, Unsuitable::Changed { percent: 100 });
         // Only IPv6 is manipulated: a third of these networks, but no IPv4 address.
         let in_v6 =
             examined(world(|at| if at < 224 { code(at) } else { "ZZ".to_owned() }, days(30)), days(30));
-        assert_eq!(in_v6, Unfit::Changed { percent: 100 });
+        assert_eq!(in_v6, Unsuitable::Changed { percent: 100 });
         // Some addresses have lost their country.
         let lost = examined(
             world(|at| if at.is_multiple_of(3) { "--".to_owned() } else { code(at) }, days(30)),
             days(30),
         );
-        assert!(matches!(lost, Unfit::Changed { percent: 30..=37 }), "{lost}");
+        assert!(matches!(lost, Unsuitable::Changed { percent: 30..=37 }), "{lost}");
     }
 
     proptest! {
@@ -193,7 +193,7 @@ mod tests {
             let poisoned = world(|at| code(if is_moved(at) { at + 1 } else { at }), days(1));
             match poisoned.examine(Some(&current), days(1)) {
                 Ok(()) => prop_assert!(share <= 224 / 4),
-                Err(Unfit::Changed { .. }) => prop_assert!(224 / 7 <= share),
+                Err(Unsuitable::Changed { .. }) => prop_assert!(224 / 7 <= share),
                 Err(other) => prop_assert!(false, "{other}"),
             }
         }

@@ -41,7 +41,7 @@ pub(super) enum Kind {
     Datagram,
     Connection,
     /// The host has told of it, with its user only.
-    Told,
+    Restored,
     Trunk,
 }
 
@@ -136,7 +136,7 @@ impl Phone {
 
     /// Whether these are its own credentials.
     fn has_login(&self, name: Name) -> bool {
-        let is_told = self.kind == Kind::Told && (name.user, name.owner) == (self.name.user, self.name.user);
+        let is_told = self.kind == Kind::Restored && (name.user, name.owner) == (self.name.user, self.name.user);
         name.login != 0 && (is_told || (name.user, name.login) == (self.name.user, self.name.login))
     }
 
@@ -170,7 +170,7 @@ impl Office {
         if let Ok(place) = self.place(socket, name.user)
             && let Some(known) = self.phones.get_mut(place)
         {
-            if kind != Kind::Told {
+            if kind != Kind::Restored {
                 (known.name.login, known.kind) = (name.login, kind);
             }
             known.ended_at = 0;
@@ -178,14 +178,14 @@ impl Office {
             return LASTS <= now.saturating_sub(std::mem::replace(&mut known.at, now));
         }
         let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
-        if kind == Kind::Told && self.phones.iter().any(is_twin) {
+        if kind == Kind::Restored && self.phones.iter().any(is_twin) {
             return false;
         }
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
         for failures in of_login.flat_map(|known| &mut known.failures) {
             failures.returns.succeed(socket);
         }
-        self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Told && is_twin(known)));
+        self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Restored && is_twin(known)));
         let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
         let mut failures = None;
         if PORTS_OF_ACCOUNT <= of_account().count() {

@@ -50,8 +50,8 @@ impl Probes {
         let (count, lasts) = (u32::from(self.count), self.last.saturating_sub(self.first));
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
-        let is_in_vain = asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
-        if count == 0 || lasts + AT_ONCE < count || is_in_vain {
+        let is_unsuccessful = asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
+        if count == 0 || lasts + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * addresses <= count {
             Monitoring::Yes

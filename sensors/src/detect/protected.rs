@@ -62,7 +62,7 @@ struct Successes {
     /// A port from which several accounts succeeded, as behind a border controller; 0 if none.
     shared_port: u16,
     /// The host has told of its phones.
-    is_told: bool,
+    has_restored_phones: bool,
     /// It passes on the connections of others, each from a new port.
     is_balancer: bool,
     office: Office,
@@ -274,8 +274,8 @@ impl Protected {
     /// Lists a phone that the host knows. That gives no standing, since it may need no password.
     pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
         let (source, name) = (phone.ip(), Name { user, owner: user, login: 0 });
-        self.add_phone((source, system), socket(source, phone.port()), (name, Kind::Told), seconds(now));
-        self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.is_told = true);
+        self.add_phone((source, system), socket(source, phone.port()), (name, Kind::Restored), seconds(now));
+        self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.has_restored_phones = true);
     }
 
     /// Notes that the source passes on the connections of others.
@@ -331,7 +331,7 @@ impl Protected {
         }
         let Some(known) = (0 < accounts).then(|| self.enter((source, system), now)).flatten() else { return };
         if known.office.accounts(now) < accounts {
-            (known.unsure_until, known.is_told) = (u32::MAX, false);
+            (known.unsure_until, known.has_restored_phones) = (u32::MAX, false);
         }
         if known.restored(now) <= accounts {
             (known.restored, known.restored_until) = (accounts, seconds(until));
@@ -360,7 +360,7 @@ impl Protected {
             return Neighbours { is_unsure: is_crowded, ..Neighbours::default() };
         };
         let (listed, restored) = (known.office.accounts(now), known.restored(now));
-        let may_lack = !known.is_told && (listed < restored || restored == Standing::MAX_ACCOUNTS);
+        let may_lack = !known.has_restored_phones && (listed < restored || restored == Standing::MAX_ACCOUNTS);
         let (is_unsure, accounts) = (may_lack && now < known.unsure_until, listed.max(restored));
         let is_shared =
             1 < accounts && (known.is_balancer || (listed < restored && known.shared_port == port));

@@ -55,7 +55,7 @@ enum Topic {
 
 /// The scope of a verdict. Only verdicts of the same scope suppress each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum VerdictScope {
     /// The whole source.
     Whole,
     /// One port of the source.
@@ -69,7 +69,7 @@ pub(crate) enum Place {
     Exempted,
 }
 
-impl Place {
+impl VerdictScope {
     /// The place of a verdict with this scope, about an attack on this system.
     pub(crate) const fn of(scope: Scope, system: IpAddr, is_exempted: bool) -> Self {
         match scope {
@@ -131,28 +131,28 @@ impl Reports {
     }
 
     /// Whether a verdict about a source would be new.
-    pub(crate) fn is_news(
+    pub(crate) fn should_report(
         &self,
-        (subject, place): (Subject, Place),
+        (subject, place): (Subject, VerdictScope),
         rule: Rule,
         evidence: Evidence,
         now: Timestamp,
     ) -> bool {
         let known = self.known(subject, place, rule);
-        known.is_none_or(|known| known.is_news(evidence, now))
+        known.is_none_or(|known| known.should_report(evidence, now))
     }
 
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
     pub(crate) fn verdict(
         &mut self,
-        (subject, place): (Subject, Place),
+        (subject, place): (Subject, VerdictScope),
         rule: Rule,
         (evidence, seconds): (Evidence, u64),
         now: Timestamp,
     ) -> Option<u64> {
         let topic = (subject, place.number(), Topic::Verdict(rule));
         let known = self.known(subject, place, rule).copied();
-        if known.is_some_and(|known| !known.is_news(evidence, now)) {
+        if known.is_some_and(|known| !known.should_report(evidence, now)) {
             return None;
         }
         let is_unproven = evidence == Evidence::Unproven;
@@ -169,7 +169,7 @@ impl Reports {
     }
 
     /// The last verdict, unless the source was unblocked since.
-    fn known(&self, subject: Subject, place: Place, rule: Rule) -> Option<&Reported> {
+    fn known(&self, subject: Subject, place: VerdictScope, rule: Rule) -> Option<&Reported> {
         let known = self.table.get(&(subject, place.number(), Topic::Verdict(rule)))?;
         let released = self.released.get(&subject);
         released.is_none_or(|released| *released < known.at).then_some(known)
@@ -203,7 +203,7 @@ impl Reports {
 }
 
 impl Reported {
-    fn is_news(&self, evidence: Evidence, now: Timestamp) -> bool {
+    fn should_report(&self, evidence: Evidence, now: Timestamp) -> bool {
         let lasts = self.until.since(self.at);
         self.evidence < evidence || self.until <= now || lasts / 2 <= now.since(self.at)
     }
@@ -232,7 +232,7 @@ mod tests {
     fn a_verdict_repeats_after_half_its_time_or_with_better_evidence() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut report = |evidence, second| {
-            reports.verdict((subject(1), Place::Whole), Rule::Sweep, (evidence, 300), at(second)).is_some()
+            reports.verdict((subject(1), VerdictScope::Whole), Rule::Sweep, (evidence, 300), at(second)).is_some()
         };
         let reported: Vec<bool> =
             [0, 1, 149, 150, 151].map(|second| report(Evidence::Unproven, second)).to_vec();
@@ -246,7 +246,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let report = |reports: &mut Reports, second| {
             let proven = (Evidence::Proven, 3_600);
-            reports.verdict((subject(1), Place::Whole), Rule::BadRegistrations, proven, at(second)).is_some()
+            reports.verdict((subject(1), VerdictScope::Whole), Rule::BadRegistrations, proven, at(second)).is_some()
         };
         assert!(report(&mut reports, 0) && !report(&mut reports, 10));
         reports.release(subject(1), at(20));
@@ -259,7 +259,7 @@ mod tests {
         let seconds: Vec<Option<u64>> = (0..7)
             .map(|round| {
                 let verdict = (Evidence::Unproven, 300);
-                reports.verdict((subject(1), Place::Whole), Rule::Sweep, verdict, at(round * 4_000))
+                reports.verdict((subject(1), VerdictScope::Whole), Rule::Sweep, verdict, at(round * 4_000))
             })
             .collect();
         assert_eq!(seconds, [300, 300, 600, 1_200, 2_400, 3_600, 3_600].map(Some));
@@ -272,14 +272,14 @@ mod tests {
         for number in 0..10_000 {
             let unproven = (Evidence::Unproven, 300);
             reported.0 += u32::from(
-                reports.verdict((subject(number), Place::Whole), Rule::Sweep, unproven, at(0)).is_some(),
+                reports.verdict((subject(number), VerdictScope::Whole), Rule::Sweep, unproven, at(0)).is_some(),
             );
         }
         for number in 0..300 {
             let proven = (Evidence::Proven, 3_600);
             let subject = subject(100_000 + number);
             reported.1 +=
-                u32::from(reports.verdict((subject, Place::Whole), Rule::Sweep, proven, at(0)).is_some());
+                u32::from(reports.verdict((subject, VerdictScope::Whole), Rule::Sweep, proven, at(0)).is_some());
         }
         assert_eq!(reported, (300, 300));
         assert_eq!(reports.suppressed(), 9_700);

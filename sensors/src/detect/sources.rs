@@ -80,7 +80,7 @@ struct Victim {
     /// 16-bit hash of the first requested user at this address.
     user: u16,
     /// The source has business there.
-    has_business: bool,
+    has_relationship: bool,
     /// It has responded, to this source or another.
     is_heard: bool,
 }
@@ -284,7 +284,7 @@ impl Sources {
                 source.users = [User::default(); USERS];
                 source.open_users = 0;
             }
-            source.add_business(victim);
+            source.add_relationship(victim);
         }
     }
 
@@ -434,7 +434,7 @@ impl Source {
             self.open_users = self.open_users.saturating_sub(1);
         }
         if let Some(victim) = victim {
-            self.add_business(victim);
+            self.add_relationship(victim);
         }
     }
 
@@ -469,7 +469,7 @@ impl Source {
             *user = User::default();
             self.open_users = self.open_users.saturating_sub(1);
         }
-        self.add_business(victim);
+        self.add_relationship(victim);
     }
 
     /// Notes that the source received the response about this user. Returns whether it was a
@@ -548,15 +548,15 @@ impl Source {
             let within = |victim: &&Victim| {
                 let age = u64::from(now.saturating_sub(victim.last));
                 let is_late = GRACE.as_secs() <= u64::from(now.saturating_sub(victim.first));
-                victim.name != 0 && !victim.has_business && is_late && age < limit.within.as_secs()
+                victim.name != 0 && !victim.has_relationship && is_late && age < limit.within.as_secs()
             };
-            let in_vain = || self.victims.iter().filter(within);
-            let alike = |victim: &Victim| in_vain().filter(|other| other.user == victim.user).count();
-            let count = in_vain().map(alike).max().unwrap_or_default();
+            let unsuccessful = || self.victims.iter().filter(within);
+            let alike = |victim: &Victim| unsuccessful().filter(|other| other.user == victim.user).count();
+            let count = unsuccessful().map(alike).max().unwrap_or_default();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
             (limit.count.max(1) <= count).then_some(count)
         };
-        let is_known = self.victims.iter().any(|victim| victim.has_business);
+        let is_known = self.victims.iter().any(|victim| victim.has_relationship);
         if is_known { None } else { among(limits.victims).or_else(|| among(limits.victims_slow)) }
     }
 
@@ -688,19 +688,19 @@ impl Source {
         }
         let place = self.victims.iter_mut().min_by_key(|victim| {
             let is_old = oldest <= u64::from(now.saturating_sub(victim.last));
-            (victim.name != 0 && !is_old, victim.has_business, victim.last)
+            (victim.name != 0 && !is_old, victim.has_relationship, victim.last)
         });
         if let Some(place) = place {
-            self.open_victims += u8::from(place.name == 0 || place.has_business);
-            *place = Victim { name, first: now, last: now, user: user as u16, has_business: false, is_heard };
+            self.open_victims += u8::from(place.name == 0 || place.has_relationship);
+            *place = Victim { name, first: now, last: now, user: user as u16, has_relationship: false, is_heard };
         }
     }
 
-    fn add_business(&mut self, name: u32) {
+    fn add_relationship(&mut self, name: u32) {
         if let Some(victim) = self.victims.iter_mut().find(|victim| victim.name == name)
-            && !victim.has_business
+            && !victim.has_relationship
         {
-            victim.has_business = true;
+            victim.has_relationship = true;
             self.open_victims = self.open_victims.saturating_sub(1);
         }
     }

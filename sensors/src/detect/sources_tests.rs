@@ -25,7 +25,7 @@ fn from_port(user: u32, port: u16) -> Callee {
     Callee { user, victim: VICTIM, port }
 }
 
-fn in_vain(source: &Source, now: u64) -> Option<u32> {
+fn unsuccessful(source: &Source, now: u64) -> Option<u32> {
     source.unsuccessful_users(VICTIM, (limits().users, false), |_| false, at(now)).map(|amount| amount.count)
 }
 
@@ -36,10 +36,10 @@ fn users_that_were_refused_count_at_once() {
         source.refused(from_port(user, 5060), false, &limits(), at(0));
         source.refused(from_port(user, 5060), false, &limits(), at(0));
     }
-    assert_eq!(in_vain(&source, 0), None);
+    assert_eq!(unsuccessful(&source, 0), None);
     source.refused(from_port(8, 5060), false, &limits(), at(0));
-    assert_eq!(in_vain(&source, 0), Some(8));
-    assert_eq!(in_vain(&source, 60), None, "the requests expire after a minute");
+    assert_eq!(unsuccessful(&source, 0), Some(8));
+    assert_eq!(unsuccessful(&source, 60), None, "the requests expire after a minute");
 }
 
 #[test]
@@ -49,12 +49,12 @@ fn a_phone_has_time_to_answer_its_challenge() {
         source.ask(question(user, VICTIM), &limits(), at(0));
         source.challenged(user, false, at(0));
     }
-    assert_eq!(in_vain(&source, 2), None);
-    assert_eq!(in_vain(&source, 3), Some(10));
+    assert_eq!(unsuccessful(&source, 2), None);
+    assert_eq!(unsuccessful(&source, 3), Some(10));
     for user in 1..=5 {
         source.answer_challenge(user, Some(VICTIM));
     }
-    assert_eq!(in_vain(&source, 3), None);
+    assert_eq!(unsuccessful(&source, 3), None);
 }
 
 #[test]
@@ -67,9 +67,9 @@ fn a_phones_time_begins_with_the_challenge() {
     for user in 1..=10 {
         office.challenged(user, false, at(6));
     }
-    assert_eq!(in_vain(&office, 6), None);
-    assert_eq!(in_vain(&office, 8), None);
-    assert_eq!(in_vain(&office, 9), Some(10));
+    assert_eq!(unsuccessful(&office, 6), None);
+    assert_eq!(unsuccessful(&office, 8), None);
+    assert_eq!(unsuccessful(&office, 9), Some(10));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_fast_scanner_is_late_too() {
                 source.ask(question(user, VICTIM), &limits(), at(*second));
                 source.challenged(user, false, at(*second));
             }
-            in_vain(&source, *second).is_some()
+            unsuccessful(&source, *second).is_some()
         });
         assert!(triggered.is_some_and(|second| second <= 6), "{each_second} a second: {triggered:?}");
     }
@@ -98,10 +98,10 @@ fn refusals_are_not_evicted_by_challenges_or_requests() {
         source.ask(question(user, VICTIM), &limits(), at(1));
         source.challenged(user, false, at(1));
     }
-    assert_eq!(in_vain(&source, 1), None);
+    assert_eq!(unsuccessful(&source, 1), None);
     source.ask(question(8, VICTIM), &limits(), at(1));
     source.refused(from_port(8, 5060), false, &limits(), at(1));
-    assert_eq!(in_vain(&source, 1), Some(8));
+    assert_eq!(unsuccessful(&source, 1), Some(8));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn requests_without_a_response_keep_no_entry() {
         source.ask(question(user, VICTIM), &limits(), at(1));
         source.challenged(user, false, at(1));
     }
-    assert_eq!(in_vain(&source, 4), Some(9));
+    assert_eq!(unsuccessful(&source, 4), Some(9));
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn phones_of_a_silent_registrar_are_no_attackers() {
     for user in 1..=16 {
         source.ask(question(user, VICTIM), &limits(), at(0));
     }
-    assert_eq!(in_vain(&source, 10), None);
+    assert_eq!(unsuccessful(&source, 10), None);
     let unseen = source.unsuccessful_users(VICTIM, (limits().users, true), |_| false, at(10));
     assert_eq!(unseen.map(|amount| amount.count), Some(16), "but not where its responses are never seen");
 }
@@ -137,8 +137,8 @@ fn phones_that_ask_for_themselves_differ_from_a_scanner() {
         office.answered(from_port(user, 20_000 + user as u16), &limits(), at(0));
         scanner.answered(from_port(user, 5060), &limits(), at(0));
     }
-    assert_eq!(in_vain(&office, 0), None);
-    assert_eq!(in_vain(&scanner, 0), Some(10));
+    assert_eq!(unsuccessful(&office, 0), None);
+    assert_eq!(unsuccessful(&scanner, 0), Some(10));
 }
 
 #[test]

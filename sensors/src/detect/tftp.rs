@@ -41,7 +41,7 @@ struct Source {
     transfers: [Transfer; TRANSFERS],
     fresh: Meter,
     all: Meter,
-    phones_in_vain: Sliding,
+    phones_unsuccessful: Sliding,
     proven: Sliding,
     /// The source received the file of a phone.
     is_phone: bool,
@@ -79,7 +79,7 @@ pub(crate) enum TftpFinding {
     /// Too many files.
     TooMany,
     /// Files of too many phones that do not exist.
-    InVain { phones: u32 },
+    Unsuccessful { phones: u32 },
     /// Files of too many phones, and the source's address is proven.
     Proven { count: u32 },
 }
@@ -160,7 +160,7 @@ impl TftpRule {
                 known.is_phone = true;
                 let name = name?;
                 if std::mem::replace(&mut name.is_missing, false) {
-                    known.phones_in_vain.take_back(1);
+                    known.phones_unsuccessful.take_back(1);
                 }
                 if !std::mem::replace(&mut name.is_common, true) {
                     known.fresh.give_back(limits.tftp);
@@ -183,13 +183,13 @@ impl TftpRule {
                 if !name.is_some_and(is_news) {
                     return None;
                 }
-                known.phones_in_vain.add(1, limits.tftp_phones.within, now);
-                let phones = known.phones_in_vain.sum(limits.tftp_phones.within, now);
+                known.phones_unsuccessful.add(1, limits.tftp_phones.within, now);
+                let phones = known.phones_unsuccessful.sum(limits.tftp_phones.within, now);
                 let has_received = 0 < known.received;
                 if limits.tftp_proven.count.max(1) <= phones && has_received {
                     return Some(TftpFinding::Proven { count: phones });
                 }
-                (limits.tftp_phones.count.max(1) <= phones).then_some(TftpFinding::InVain { phones })
+                (limits.tftp_phones.count.max(1) <= phones).then_some(TftpFinding::Unsuccessful { phones })
             }
             (Packet::Acknowledgement { .. }, true) if !place.is_answered && place.server == server => {
                 place.is_answered = true;
@@ -314,7 +314,7 @@ mod tests {
             ));
         }
         assert_eq!(reported.iter().position(Option::is_some), Some(4));
-        assert_eq!(reported.get(4).copied().flatten(), Some(TftpFinding::InVain { phones: 5 }));
+        assert_eq!(reported.get(4).copied().flatten(), Some(TftpFinding::Unsuccessful { phones: 5 }));
     }
 
     /// Requests the files of forty phones. The server answers from a port of its own; `to` is where

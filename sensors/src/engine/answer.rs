@@ -127,7 +127,7 @@ impl Engine {
         let fields = [branch.value.unwrap_or_default(), message.call_id().unwrap_or_default()];
         // An outsider's challenges answer no request, or one of our systems.
         let is_ours = has_clients
-            || self.setting.is_protected(path.victim)
+            || self.prepared.is_protected(path.victim)
             || (self.visibility.seen(path.victim, seen.now).requests && !self.is_own_system(path.source));
         // A forger can have the nonce of another address sent to his own.
         let is_diverted = is_ours && branch.is_odd;
@@ -211,7 +211,7 @@ impl Engine {
         if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
             // Anybody can send one of our systems a response that it never asked for.
             let is_ours =
-                self.setting.is_protected(path.source) || self.visibility.has_responded(path.source);
+                self.prepared.is_protected(path.source) || self.visibility.has_responded(path.source);
             // A server's host sees its requests, and its root can make it send responses anywhere.
             if !is_ours && !self.is_between_servers && !self.servers.has(path.victim) {
                 self.response_only(captured, answer, findings);
@@ -243,7 +243,7 @@ impl Engine {
         let is_misdialled = kind == AttackKind::Invite
             && matches!(answer.status, 404 | 484 | 604)
             && self.is_misdialled(captured, (asked, callee.user));
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
         // A phone subscribes for its own user. A MESSAGE goes to another one.
@@ -348,7 +348,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, is_proven, seen, .. } = *captured;
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         let is_proven = source.note_proof(is_proven, seen.now);
@@ -400,7 +400,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, is_proven, seen, .. } = *captured;
-        let limit = self.setting.policy.limits.points;
+        let limit = self.prepared.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
         let count = source.and_then(|source| source.count_violation(count, FOREIGN_CALL, limit, seen.now));
         if let Some(count) = count {

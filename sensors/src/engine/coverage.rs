@@ -44,7 +44,7 @@ impl Coverage {
 
 /// Where the machine of a sensor is.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Vicinity {
+pub struct LocalNetworks {
     /// Its own addresses.
     pub addresses: Vec<IpAddr>,
     /// Networks that it reaches without a gateway. A telephone system with several clients there is
@@ -54,12 +54,12 @@ pub struct Vicinity {
 
 /// The clues since the last drain.
 #[derive(Default)]
-pub(super) struct Clues(BTreeSet<Coverage>);
+pub(super) struct CoverageHints(BTreeSet<Coverage>);
 
-impl Clues {
-    pub(super) fn note(&mut self, clue: Coverage) {
+impl CoverageHints {
+    pub(super) fn note(&mut self, coverage_hint: Coverage) {
         if self.0.len() < Coverage::MOST {
-            self.0.insert(clue);
+            self.0.insert(coverage_hint);
         }
     }
 }
@@ -67,7 +67,7 @@ impl Clues {
 impl Engine {
     /// The clues since the last call, each once.
     pub fn drain_coverage(&mut self) -> Vec<Coverage> {
-        std::mem::take(&mut self.clues.0).into_iter().collect()
+        std::mem::take(&mut self.coverage_hints.0).into_iter().collect()
     }
 
     /// Examines a datagram that does not come from a SIP port.
@@ -75,7 +75,7 @@ impl Engine {
     pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let Datagram { source, source_port, destination, payload, .. } = *datagram;
         if is_response(payload) && self.is_exposed(source, destination, seen) {
-            self.clues.note(Coverage::UnwatchedUdp((source, source_port).into()));
+            self.coverage_hints.note(Coverage::UnwatchedUdp((source, source_port).into()));
         }
     }
 
@@ -83,16 +83,16 @@ impl Engine {
     pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment { source, source_port, destination, destination_port, payload, .. } = *segment;
         if is_response(payload) {
-            let is_unwatched = source_port < EPHEMERAL && !self.setting.watched_tcp.has(source_port);
+            let is_unwatched = source_port < EPHEMERAL && !self.prepared.watched_tcp.has(source_port);
             if is_unwatched && self.is_exposed(source, destination, seen) {
-                self.clues.note(Coverage::UnwatchedTcp((source, source_port).into()));
+                self.coverage_hints.note(Coverage::UnwatchedTcp((source, source_port).into()));
             }
         } else if !payload.is_empty()
-            && self.setting.tls.has(destination_port)
+            && self.prepared.tls.has(destination_port)
             && self.streams.has_tls_data(&segment.direction())
             && self.is_exposed(destination, source, seen)
         {
-            self.clues.note(Coverage::Encrypted((destination, destination_port).into()));
+            self.coverage_hints.note(Coverage::Encrypted((destination, destination_port).into()));
             if self.service.follows(destination) && !tls::may_be_alert(payload) {
                 self.service.visited(destination, (source, source_port).into(), seen.now);
             }
@@ -103,9 +103,9 @@ impl Engine {
     pub(super) fn cover_report(&mut self, report: &Report<'_>) {
         if report.transport.is_connection()
             && !is_response(report.payload)
-            && self.setting.watched_tcp.has(report.destination_port)
+            && self.prepared.watched_tcp.has(report.destination_port)
         {
-            self.clues.note(Coverage::Reported(report.destination.to_canonical()));
+            self.coverage_hints.note(Coverage::Reported(report.destination.to_canonical()));
         }
     }
 
@@ -116,10 +116,10 @@ impl Engine {
     }
 
     fn is_our_system(&self, address: IpAddr) -> bool {
-        let Vicinity { addresses, networks } = &self.setting.policy.vicinity;
+        let LocalNetworks { addresses, networks } = &self.prepared.policy.local_networks;
         let is_near = || networks.iter().any(|network| network.contains(&address));
         addresses.contains(&address)
-            || self.setting.is_protected(address)
+            || self.prepared.is_protected(address)
             || (is_near() && self.visibility.is_system(address))
     }
 }

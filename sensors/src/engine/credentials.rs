@@ -36,19 +36,19 @@ impl Engine {
             previous = source.attempt;
             // Invented credentials do not count as business. They can be recognised only where
             // responses are seen.
-            let has_business = !is_heard || attempt.credentials != CredentialState::Unknown;
+            let has_relationship = !is_heard || attempt.credentials != CredentialState::Unknown;
             source.note_credentials();
-            source.answer_challenge(user, has_business.then_some(victim));
+            source.answer_challenge(user, has_relationship.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
-                self.targets.proved(path.victim, self.setting.policy.limits.flood, seen.now);
+                self.targets.proved(path.victim, self.prepared.policy.limits.flood, seen.now);
             }
             if attempt.calls_abroad {
                 source.refund_points(FOREIGN_CALL);
             }
         }
         if is_heard && attempt.credentials == CredentialState::Unknown {
-            let limits = &self.setting.policy.limits;
+            let limits = &self.prepared.policy.limits;
             let source = self.sources.enter(path.source, seen.now);
             let needs_check = source.is_some_and(|source| {
                 source.note_invented_credentials(victim, limits, seen.now);
@@ -104,7 +104,7 @@ impl Engine {
                 self.strike(&Rejected::of(captured, attempt), (Strength::Weak, Ambiguity::None), findings)
             }
         }
-        let limit = self.setting.policy.limits.volume;
+        let limit = self.prepared.policy.limits.volume;
         let source = self.sources.enter(path.source, seen.now);
         let count = source.and_then(|source| source.count_violation(Count::Unanswered, 1, limit, seen.now));
         if let Some(count) = count {

@@ -129,7 +129,7 @@ impl Engine {
     /// The enumeration and sweep rules, each with its count and whether the source is proven to
     /// have received the responses.
     pub(super) fn unsuccessful_requests(&mut self, path: Path, now: Timestamp) -> [Option<RuleCount>; 2] {
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         let victim = self.sources.victim_hash(path.victim);
         let Some(source) = self.sources.get(path.source).filter(|source| source.has_enough_to_judge(limits))
         else {

@@ -19,7 +19,7 @@ use log_format::time::Timestamp;
 
 use super::standing::Consequence;
 use super::{Engine, PacketContext, CapturedMessage};
-use crate::detect::reports::Place;
+use crate::detect::reports::VerdictScope;
 use crate::detect::{Subject, line};
 use crate::observation::{Finding, Note, Verdict};
 use crate::policy::Mode;
@@ -106,10 +106,10 @@ impl Engine {
         // Repeated packets of a reported attack must not cost a quotation each.
         let source = captured.path.source;
         let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
-        let place = if is_exempted { Place::Exempted } else { Place::Whole };
+        let place = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
         let subject = (Subject::of(source), place);
-        let is_news = || self.reports.is_news(subject, detection.rule, detection.evidence, captured.seen.now);
-        if self.setting.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
+        let is_news = || self.reports.should_report(subject, detection.rule, detection.evidence, captured.seen.now);
+        if self.prepared.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
             let mut detection = detection.quoting(captured);
             if let Some(agent) = agent {
                 detection.agent = Text::new(agent);
@@ -149,7 +149,7 @@ impl Engine {
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        match self.setting.policy.mode_for(detection.rule, path.victim) {
+        match self.prepared.policy.mode_for(detection.rule, path.victim) {
             Mode::Off => return,
             Mode::Observe => {
                 let about = (NoteKind::RuleObserved, detection.rule as u64);
@@ -185,10 +185,10 @@ impl Engine {
         self.corroborate(path.source, &mut detection);
         let spared = self.narrow(path, &mut detection, seen);
         let (sanction, seconds) = self.sanction_for(path, &detection);
-        let place = Place::of(detection.scope, path.victim, sanction == Sanction::Observe);
+        let place = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
             path.source,
-            if let Place::Network(length) = place { length } else { Subject::OWN },
+            if let VerdictScope::Network(length) = place { length } else { Subject::OWN },
         );
         let evidence = (detection.evidence, seconds);
         let Some(seconds) = self.reports.verdict((subject, place), detection.rule, evidence, seen.now) else {
@@ -226,7 +226,7 @@ impl Engine {
         if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
-        let is_unsure = self.has_business(path, seen) && self.neighbours((path, 0), seen).is_unsure;
+        let is_unsure = self.has_relationship(path, seen) && self.neighbours((path, 0), seen).is_unsure;
         let Some(mut spared) = self.protected.spared(path, seen.now).filter(|_| !is_unsure) else {
             (detection.scope, detection.most, detection.is_over_budget) = (Scope::Address, Sanction::Observe, true);
             return Vec::new();
@@ -241,7 +241,7 @@ impl Engine {
     /// which nothing works.
     fn port_closed(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> Option<Detection> {
         let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else { return None };
-        if detection.evidence == Evidence::Unproven || !self.has_business(path, seen) {
+        if detection.evidence == Evidence::Unproven || !self.has_relationship(path, seen) {
             return None;
         }
         // The counts of the other rules are those of the address, and must not hit its next port.
@@ -327,22 +327,22 @@ impl Engine {
 
     /// Whether source and victim have business with each other. Unproven evidence against such a
     /// source may be forged.
-    pub(super) fn has_business(&self, path: Path, seen: PacketContext) -> bool {
+    pub(super) fn has_relationship(&self, path: Path, seen: PacketContext) -> bool {
         self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
     }
 
     /// Whether phones or a trunk work from the source, at this system or another.
     pub(super) fn has_phones(&self, path: Path, now: Timestamp) -> bool {
         let is_listed = self.protected.has_within(path.source, Subject::OWN, now)
-            || self.setting.is_any_partner(path.source);
+            || self.prepared.is_any_partner(path.source);
         is_listed || self.protected.knows(path.source, path.victim, now) || self.is_partner(path, now)
     }
 
     /// Whether offences on this path are reported but never sanctioned.
     pub(super) fn is_exempted(&self, path: Path) -> bool {
-        self.setting.is_allowed(path.source)
+        self.prepared.is_allowed(path.source)
             || self.is_from_inside(path)
-            || self.setting.policy.partitions.allows(path.source, path.victim)
+            || self.prepared.policy.partitions.allows(path.source, path.victim)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not
@@ -357,7 +357,7 @@ impl Engine {
 
     /// The sanction for a charge, and its duration in seconds.
     fn sanction_for(&self, path: Path, detection: &Detection) -> (Sanction, u64) {
-        let policy = &self.setting.policy;
+        let policy = &self.prepared.policy;
         let (sanction, seconds) = match (detection.evidence, detection.rule) {
             (Evidence::Unproven, Rule::BlockedUserAgent) => {
                 (Sanction::SoftBlock, policy.agent_soft_block_seconds)

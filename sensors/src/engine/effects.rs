@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
-use super::setting::Origin;
+use super::prepared::Origin;
 use super::{Engine, CapturedMessage};
 use crate::detect::Subject;
 use crate::keyed::{Key, Purpose};
@@ -66,7 +66,7 @@ pub enum Reach {
 
 /// A change of what the kernel drops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BlockNews {
+pub enum BlockChange {
     /// It drops a source for so long from now on.
     Began(IpAddr, Reach, Duration),
     /// It no longer does.
@@ -79,7 +79,7 @@ pub enum BlockNews {
     NotSpared(SocketAddr, IpAddr),
 }
 
-impl BlockNews {
+impl BlockChange {
     /// The most blocks that a sensor checks. Further ones are not proven.
     pub const MOST: usize = 65_536;
     /// How long a sensor remembers that a system has answered a blocked source.
@@ -182,21 +182,21 @@ impl Effects {
         self.answering.contains_key(&system)
     }
 
-    fn follow(&mut self, news: BlockNews, now: Timestamp) {
-        match news {
-            BlockNews::Began(source, reach, lasts) => self.begin(source, reach, now, now.after(lasts)),
-            BlockNews::Ended(source, reach) => self.end(source, |own| own == reach),
-            BlockNews::PortsEnded(source) => self.end(source, |own| matches!(own, Reach::Port(_))),
-            BlockNews::Spared(phone, system) if self.spared.len() < MAX_SPARED => {
+    fn follow(&mut self, change: BlockChange, now: Timestamp) {
+        match change {
+            BlockChange::Began(source, reach, lasts) => self.begin(source, reach, now, now.after(lasts)),
+            BlockChange::Ended(source, reach) => self.end(source, |own| own == reach),
+            BlockChange::PortsEnded(source) => self.end(source, |own| matches!(own, Reach::Port(_))),
+            BlockChange::Spared(phone, system) if self.spared.len() < MAX_SPARED => {
                 self.spared.insert((phone, system));
             }
-            BlockNews::Spared(..) => {}
-            BlockNews::NotSpared(phone, system) => _ = self.spared.remove(&(phone, system)),
+            BlockChange::Spared(..) => {}
+            BlockChange::NotSpared(phone, system) => _ = self.spared.remove(&(phone, system)),
         }
     }
 
     fn begin(&mut self, source: IpAddr, reach: Reach, now: Timestamp, until: Timestamp) {
-        let is_full = BlockNews::MOST <= self.held;
+        let is_full = BlockChange::MOST <= self.held;
         if is_full && !self.blocks.contains_key(&Subject::of(source)) {
             return;
         }
@@ -226,14 +226,14 @@ impl Effects {
     }
 
     /// A block that stays keeps its age and its counts.
-    fn replace(&mut self, all: &[BlockNews], now: Timestamp) {
+    fn replace(&mut self, all: &[BlockChange], now: Timestamp) {
         let mut before = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
         self.held = 0;
         self.spared.clear();
         self.slots.iter_mut().for_each(|slot| slot.has_block = false);
-        for news in all {
-            if let BlockNews::Began(source, reach, _) = *news
-                && self.held < BlockNews::MOST
+        for change in all {
+            if let BlockChange::Began(source, reach, _) = *change
+                && self.held < BlockChange::MOST
                 && let Some(earlier) = before.get_mut(&Subject::of(source))
                 && let Some(place) = earlier.iter().position(|own| own.source == source && own.reach == reach)
             {
@@ -241,7 +241,7 @@ impl Effects {
                 blocks.push(earlier.swap_remove(place));
                 self.held += 1;
             }
-            self.follow(*news, now);
+            self.follow(*change, now);
         }
     }
 
@@ -288,13 +288,13 @@ impl Effects {
 
 impl Engine {
     /// Follows changes that the kernel has taken, by a clock that shows `at` now.
-    pub fn follow_blocks(&mut self, changes: &[BlockNews], at: Timestamp) {
+    pub fn follow_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
-        changes.iter().for_each(|news| self.effects.follow(*news, now));
+        changes.iter().for_each(|change| self.effects.follow(*change, now));
     }
 
     /// The kernel holds these blocks and spared phones, and no others.
-    pub fn replace_blocks(&mut self, all: &[BlockNews], at: Timestamp) {
+    pub fn replace_blocks(&mut self, all: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
         self.effects.replace(all, now);
     }
@@ -315,7 +315,7 @@ impl Engine {
         let answer = Answer {
             system: SocketAddr::new(path.victim, path.victim_port),
             client: SocketAddr::new(path.source, source_port),
-            is_from_sip_port: self.setting.sip.has(path.victim_port),
+            is_from_sip_port: self.prepared.sip.has(path.victim_port),
         };
         if !is_prompt || seen.is_tunnelled || !self.should_be_dropped(answer, seen.now) {
             return;
@@ -346,10 +346,10 @@ impl Engine {
     fn should_be_dropped(&mut self, answer: Answer, now: Timestamp) -> bool {
         let source = answer.client.ip();
         self.effects.block_of(answer, now).is_some()
-            && !self.setting.is_never(source)
-            && !self.setting.is_allowed(source)
-            && !self.setting.is_on_allowlist(source)
-            && !self.setting.policy.partitions.lets_through(source, answer.system.ip())
+            && !self.prepared.is_never(source)
+            && !self.prepared.is_allowed(source)
+            && !self.prepared.is_on_allowlist(source)
+            && !self.prepared.policy.partitions.lets_through(source, answer.system.ip())
     }
 
     /// Reports the proofs whose blocks have stayed in force.
@@ -358,8 +358,8 @@ impl Engine {
         let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| CONFIRMED_AFTER <= now.since(*at);
         for (system, (answer, _)) in Vec::from_iter(self.effects.waiting.extract_if(.., is_due)) {
             if self.should_be_dropped(answer, now) {
-                self.clues.note(Coverage::AnswersBlocked(system));
-                self.read_blocked_sources(system.ip(), BlockNews::PROOF_LASTS, now);
+                self.coverage_hints.note(Coverage::AnswersBlocked(system));
+                self.read_blocked_sources(system.ip(), BlockChange::PROOF_LASTS, now);
             }
         }
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 
 use super::coverage::EPHEMERAL;
-use super::setting::Origin;
+use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::hep::Report;
 use crate::keyed::Key;
@@ -109,15 +109,15 @@ impl Engine {
             .filter(|own| own.is_ipv4() == peer.is_ipv4())
             .min_by_key(|own| **own != system.ip());
         // The wire shows what is not encrypted.
-        let is_plain = |port| self.setting.watched_tcp.has(port) && !self.setting.tls.has(port);
-        let is_opened = !self.setting.watched_tcp.has(system.port()) || self.setting.tls.has(peer.port());
+        let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
+        let is_opened = !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
         if let Some(own) =
             own.filter(|own| is_opened && !is_plain(peer.port()) && self.service.follows(**own))
             && let Ok(message) = sip::parse(datagram.payload)
         {
             system.set_ip(*own);
             let hop = Hop { at: seen.at, system, peer, is_sent, transport: Transport::Reported };
-            let is_known = self.setting.is_listed_for(peer.ip(), *own);
+            let is_known = self.prepared.is_listed_for(peer.ip(), *own);
             let is_own_number = |user: &[u8]| self.service.is_own_number(*own, user);
             self.recorder.take(
                 (&message, datagram.payload),
@@ -139,7 +139,7 @@ impl Engine {
         let is_client = || has_hello || EPHEMERAL <= source_port || self.tls_clients.0.get(&key).is_some();
         if !seen.is_tunnelled
             && !seen.leaves_guest
-            && self.setting.is_protected(destination)
+            && self.prepared.is_protected(destination)
             && is_client()
             && self.streams.is_proven_client(&segment.direction())
         {

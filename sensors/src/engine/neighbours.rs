@@ -40,26 +40,26 @@ pub(super) struct Neighbours {
 
 impl Neighbours {
     /// Notes a verdict. Returns whether to report it.
-    fn is_news(&mut self, verdict: &Verdict, now: Timestamp) -> bool {
+    fn should_report(&mut self, verdict: &Verdict, now: Timestamp) -> bool {
         let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
         let topic = (source, victim, scope, sanction);
-        let is_news = self.reported.get(&topic).is_none_or(|until| *until <= now)
+        let should_report = self.reported.get(&topic).is_none_or(|until| *until <= now)
             && self.rates.entry((source, sanction)).is_some_and(|rate| rate.take(VERDICTS, now));
-        if is_news {
+        if should_report {
             let quiet = match verdict.seconds {
                 0 => OBSERVED_EVERY,
                 seconds => Duration::from_secs(seconds) / 2,
             };
             self.reported.insert(topic, now.after(quiet));
         }
-        is_news
+        should_report
     }
 }
 
 impl Engine {
     /// Gives the engine for servers the present policy. It exists while there are servers.
     pub(super) fn follow_servers(&mut self) {
-        if self.setting.policy.servers.is_empty() {
+        if self.prepared.policy.servers.is_empty() {
             self.neighbours = None;
             return;
         }
@@ -74,9 +74,9 @@ impl Engine {
     }
 
     fn policy_between_servers(&self) -> Policy {
-        let (own, alias) = (&self.setting.policy, |address: &IpAddr| alias(self.key, *address));
+        let (own, alias) = (&self.prepared.policy, |address: &IpAddr| alias(self.key, *address));
         let addresses = own.servers.iter().flat_map(|server| &server.addresses);
-        let allowed = addresses.filter(|address| self.setting.is_allowed(**address));
+        let allowed = addresses.filter(|address| self.prepared.is_allowed(**address));
         let partners = own.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
         let mut policy = Policy {
             modes: own.modes.clone(),
@@ -164,7 +164,7 @@ impl Engine {
             (observed.sanction, verdict.seconds) = (Sanction::Observe, 0);
         }
         let is_blocked = Sanction::SoftBlock <= observed.sanction;
-        if !neighbours.is_news(&verdict, now) {
+        if !neighbours.should_report(&verdict, now) {
             return None;
         }
         // Otherwise one wrong password would cost it the next server, too.

@@ -3,7 +3,7 @@
 use log_format::event::{AttackKind, NoteKind, Rule, Text};
 
 use super::detection::Detection;
-use super::setting::Origin;
+use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::detect::dns_flood::Flow;
 use crate::detect::sources::Count;
@@ -29,13 +29,13 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let path = datagram.path();
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         let (count, limit) = match origin {
             Origin::Datagram => (Count::Malformed, limits.malformed),
             Origin::Connection { .. } => (Count::MalformedTcp, limits.malformed_tcp),
             Origin::Report { .. } => return,
         };
-        if !self.setting.ports(origin).has(path.victim_port) || self.is_exempt(path) {
+        if !self.prepared.ports(origin).has(path.victim_port) || self.is_exempt(path) {
             return;
         }
         let detection = |count| Detection::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
@@ -58,7 +58,7 @@ impl Engine {
         if is_proven && PROXY_PROTOCOL.iter().any(|start| line.starts_with(start)) {
             self.protected.balances(path);
         }
-        let limit = self.setting.policy.limits.not_sip;
+        let limit = self.prepared.policy.limits.not_sip;
         let detection = |count| Detection {
             line: Text::new(line),
             ..Detection::new(Rule::NotSip, AttackKind::Other, is_proven, count)
@@ -96,10 +96,10 @@ impl Engine {
             source.uses_tls = true;
         }
         let uses_tls = self.sources.get(source).is_some_and(|source| source.uses_tls);
-        if is_use || uses_tls || self.is_exempt(path) || self.has_business(path, seen) {
+        if is_use || uses_tls || self.is_exempt(path) || self.has_relationship(path, seen) {
             return;
         }
-        let limit = self.setting.policy.limits.tls_sessions;
+        let limit = self.prepared.policy.limits.tls_sessions;
         let detection = |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
         self.count_violation((path, port), (Count::TlsSessions, limit, seen), detection, findings);
     }
@@ -125,10 +125,10 @@ impl Engine {
         } else {
             (datagram.path(), datagram.source_port)
         };
-        if !self.setting.policy.is_on_for(Rule::Dns, path.victim) || self.is_exempt(path) {
+        if !self.prepared.policy.is_on_for(Rule::Dns, path.victim) || self.is_exempt(path) {
             return;
         }
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         match self.dns.seen((path.source, is_answer), datagram.payload, limits, seen.now) {
             Flow::Usual => {}
             Flow::TooMuch => {

@@ -20,7 +20,7 @@ impl Engine {
     pub fn flooded(&mut self, at: Timestamp) -> Vec<IpAddr> {
         let now = self.timeline.at(at);
         let is_enforced =
-            |system: &IpAddr| self.setting.policy.mode_for(Rule::Flood, *system) == Mode::Enforce;
+            |system: &IpAddr| self.prepared.policy.mode_for(Rule::Flood, *system) == Mode::Enforce;
         self.targets.flooded(now).filter(is_enforced).collect()
     }
 
@@ -29,7 +29,7 @@ impl Engine {
     pub fn systems(&self, at: Timestamp) -> Vec<SocketAddr> {
         let now = self.timeline.clone().at(at);
         let mut systems: Vec<SocketAddr> = self.visibility.systems(now).map(SocketAddr::from).collect();
-        systems.sort_unstable_by_key(|system| (!self.setting.is_protected(system.ip()), *system));
+        systems.sort_unstable_by_key(|system| (!self.prepared.is_protected(system.ip()), *system));
         systems.truncate(MAX_SYSTEMS);
         systems
     }

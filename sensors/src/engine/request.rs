@@ -132,7 +132,7 @@ impl Engine {
     #[cold]
     pub(super) fn first_fragment(&mut self, fragment: &Fragment<'_>) {
         let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else { return };
-        if fragment.protocol != UDP || !self.setting.sip.has(u16::from_be_bytes([*high, *low])) {
+        if fragment.protocol != UDP || !self.prepared.sip.has(u16::from_be_bytes([*high, *low])) {
             return;
         }
         let Ok(message) = &sip::parse(payload) else { return };
@@ -160,7 +160,7 @@ impl Engine {
             Some(Claim::Blocked(agent)) => {
                 let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
                 let may_be_monitoring =
-                    self.setting.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC);
+                    self.prepared.policy.limits.spares_monitoring && agent.starts_with(DIAGNOSTIC);
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
                     detection.most = Sanction::Observe;
                 }
@@ -173,14 +173,14 @@ impl Engine {
             }
         }
         let Parties { called, asked, sender, .. } = *parties;
-        if self.setting.is_decoy(path.victim, if called.is_empty() { asked } else { called }) {
+        if self.prepared.is_decoy(path.victim, if called.is_empty() { asked } else { called }) {
             if let Some(source) = self.sources.enter(path.source, seen.now) {
                 source.is_decoyed = true;
             }
             self.detect_in_message(captured, Detection::new(Rule::Decoy, kind, is_proven, 1), findings);
         }
         if [called, asked, sender].into_iter().any(injection::is_injection) {
-            let limit = self.setting.policy.limits.points;
+            let limit = self.prepared.policy.limits.points;
             let Some(source) = self.sources.enter(path.source, seen.now) else { return };
             let is_proven = source.note_proof(is_proven, seen.now);
             if let Some(count) = source.count_violation(Count::Points, INJECTION, limit, seen.now) {
@@ -222,7 +222,7 @@ impl Engine {
         let asked = parties.asked;
         let callee = self.callee(captured, asked);
         let victim = self.visibility.standing(path.victim, seen.now);
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         if source.agent.is_none() {
             source.agent = self.agents.id(message.user_agents.first());
@@ -307,9 +307,9 @@ impl Engine {
         }
         let asked = parties.asked;
         let user = self.sources.user_hash(asked);
-        let (mut is_detected, mut was_in_vain) = (false, false);
+        let (mut is_detected, mut was_unsuccessful) = (false, false);
         if let Some(source) = self.sources.get(path.source) {
-            was_in_vain = source.received(user);
+            was_unsuccessful = source.received(user);
             is_detected = source.is_detected;
             source.has_called |= origin == TagOrigin::Answered;
         }
@@ -328,7 +328,7 @@ impl Engine {
         let captured = &CapturedMessage { is_proven: true, ..*captured };
         self.check_prefix_walk(captured, (asked, false), findings);
         // A call to a busy user, or one with credentials, does not count.
-        if origin == TagOrigin::Refused && was_in_vain && is_foreign(asked) && !self.has_business(path, seen)
+        if origin == TagOrigin::Refused && was_unsuccessful && is_foreign(asked) && !self.has_relationship(path, seen)
         {
             self.foreign_call_refused(captured, Count::PointsProven, findings);
         }
@@ -342,7 +342,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, is_proven, .. } = *captured;
-        let Limit { count, within } = self.setting.policy.limits.prefixes;
+        let Limit { count, within } = self.prepared.policy.limits.prefixes;
         // Registered users who may call abroad try a prefix or two.
         let is_known = self.protected.has(path.source, path.victim, seen.now);
         let limit = Limit { count: if is_known { count.saturating_mul(2) } else { count }, within };
@@ -359,7 +359,7 @@ impl Engine {
     #[cold]
     fn note_forged(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
-        if !self.setting.is_never(path.source) || self.user_agents.find(message.user_agents.iter()).is_none()
+        if !self.prepared.is_never(path.source) || self.user_agents.find(message.user_agents.iter()).is_none()
         {
             return;
         }
@@ -370,10 +370,10 @@ impl Engine {
 
     /// A datagram to a TFTP server, or between the ports of a transfer.
     pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
-        if !self.setting.watches_tftp {
+        if !self.prepared.watches_tftp {
             return;
         }
-        let limits = &self.setting.policy.limits;
+        let limits = &self.prepared.policy.limits;
         let Datagram { source_port, destination_port, payload, .. } = *datagram;
         let (path, back) = (datagram.path(), datagram.path_back());
         let (path, port, finding) = if destination_port == TFTP {
@@ -402,7 +402,7 @@ impl Engine {
             Some(TftpFinding::TooMany | TftpFinding::Proven { .. }) => {
                 self.detection((path, port), detection(false, limits.tftp.burst), seen, findings);
             }
-            Some(TftpFinding::InVain { phones }) => {
+            Some(TftpFinding::Unsuccessful { phones }) => {
                 let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
                 self.note((path, port), about, (&detection(false, phones), seen), findings);
             }

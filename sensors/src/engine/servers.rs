@@ -57,7 +57,7 @@ impl Engine {
         // A marked frame may have the card and the address of a neighbour.
         let card = seen.card.filter(|card| self.servers.is_forged(*card, ends));
         if let Some(&address) = card.and_then(|card| self.servers.addresses_of(card).first())
-            && self.setting.watched_tcp.has(path.victim_port)
+            && self.prepared.watched_tcp.has(path.victim_port)
             && let Ok(message) = &sip::parse(payload)
             && let StartLine::Request { method, .. } = message.start
         {
@@ -132,7 +132,7 @@ impl Engine {
         let (Request { sender, kind, agent, .. }, CapturedMessage { path, source_port, seen, .. }) =
             (request, *captured);
         if self.suspicions.len() < MAX_SUSPICIONS
-            && self.setting.policy.is_on_for(offence.rule(), path.victim)
+            && self.prepared.policy.is_on_for(offence.rule(), path.victim)
         {
             let detection = Detection::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(captured);
             let detection = Detection { agent: self.agents.name(agent), ..detection };

@@ -5,11 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 
 use sip::Message;
 
-use super::setting::Origin;
+use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::packet::Datagram;
 use crate::service::Activity;
-use crate::service::reader::{Passage, Sent, Source};
+use crate::service::reader::{MessageInTransit, Sent, Source};
 use crate::signalling::recorder::Trust;
 use crate::signalling::{Hop, Signals, Transport};
 use crate::streams::Segment;
@@ -25,7 +25,7 @@ impl Engine {
         self.recorder.drain(at_least)
     }
 
-    fn record(&mut self, passage: &Passage<'_, '_>, bytes: &[u8], is_sent: bool, seen: PacketContext) {
+    fn record(&mut self, passage: &MessageInTransit<'_, '_>, bytes: &[u8], is_sent: bool, seen: PacketContext) {
         let (system, peer) = if is_sent { (passage.from, passage.to) } else { (passage.to, passage.from) };
         let transport = match passage.origin {
             Source::Datagram => Transport::Udp,
@@ -33,8 +33,8 @@ impl Engine {
             Source::ReportedConnection | Source::Other => Transport::Reported,
         };
         let is_known = self.protected.knows(peer.ip(), system.ip(), seen.now)
-            || self.setting.is_allowed(peer.ip())
-            || self.setting.is_listed_for(peer.ip(), system.ip());
+            || self.prepared.is_allowed(peer.ip())
+            || self.prepared.is_listed_for(peer.ip(), system.ip());
         let hop = Hop { at: seen.at, system, peer, is_sent, transport };
         let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
         self.recorder.take((passage.message, bytes), hop, seen.now, Trust { is_known, is_own_number });
@@ -61,7 +61,7 @@ impl Engine {
         if seen.is_tunnelled {
             return;
         }
-        let passage = Passage {
+        let passage = MessageInTransit {
             message,
             from: SocketAddr::new(datagram.source, datagram.source_port),
             to: SocketAddr::new(datagram.destination, datagram.destination_port),
@@ -76,16 +76,16 @@ impl Engine {
         if self.service.follows(datagram.source) && self.is_genuine(&passage, origin, seen) {
             let has_standing = || {
                 self.protected.knows(datagram.destination, datagram.source, seen.now)
-                    || self.setting.is_listed_for(datagram.destination, datagram.source)
+                    || self.prepared.is_listed_for(datagram.destination, datagram.source)
             };
-            let listens = self.setting.ports(origin).has(datagram.source_port);
+            let listens = self.prepared.ports(origin).has(datagram.source_port);
             self.service.sent(&passage, listens, has_standing);
             self.record(&passage, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
             let has_standing = || {
                 self.protected.knows(datagram.source, datagram.destination, seen.now)
-                    || self.setting.is_listed_for(datagram.source, datagram.destination)
+                    || self.prepared.is_listed_for(datagram.source, datagram.destination)
             };
             self.service.received(&passage, has_standing);
             self.record(&passage, datagram.payload, false, seen);
@@ -121,7 +121,7 @@ impl Engine {
 
     /// Whether the system whose address a message has as its source has sent it. A packet that is
     /// forged outside is addressed to us and has the router's MAC address.
-    fn is_genuine(&mut self, passage: &Passage<'_, '_>, origin: Origin, seen: PacketContext) -> bool {
+    fn is_genuine(&mut self, passage: &MessageInTransit<'_, '_>, origin: Origin, seen: PacketContext) -> bool {
         if origin.is_proven() || passage.sender == 0 {
             return true;
         }
@@ -133,10 +133,10 @@ impl Engine {
 
     /// Whether packets from outside to this address may pass the watched device.
     fn is_near(&self, address: IpAddr) -> bool {
-        let vicinity = &self.setting.policy.vicinity;
-        self.setting.is_protected(address)
+        let local_networks = &self.prepared.policy.local_networks;
+        self.prepared.is_protected(address)
             || self.service.follows(address)
-            || vicinity.networks.iter().any(|network| network.contains(&address))
-            || self.setting.is_decoy(address, &[])
+            || local_networks.networks.iter().any(|network| network.contains(&address))
+            || self.prepared.is_decoy(address, &[])
     }
 }

@@ -36,7 +36,7 @@ impl Engine {
         seen: PacketContext,
     ) -> Consequence {
         let is_unproven = detection.evidence == Evidence::Unproven;
-        if self.setting.is_allowed(path.source) {
+        if self.prepared.is_allowed(path.source) {
             // The allowlist takes effect later: the verdict is recorded without a sanction.
             return Consequence::Verdict(detection.scope);
         }
@@ -49,7 +49,7 @@ impl Engine {
         let may_hurt = detection.most > Sanction::Shape;
         if is_unproven
             && may_hurt
-            && (self.has_business(path, seen) || self.may_frame_trunk(path, detection.rule, seen.now))
+            && (self.has_relationship(path, seen) || self.may_frame_trunk(path, detection.rule, seen.now))
         {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
@@ -59,7 +59,7 @@ impl Engine {
         if is_unproven && may_hurt && self.targets.is_flooded(path.victim, seen.now) {
             return Consequence::Nothing;
         }
-        if !may_hurt || !self.has_business(path, seen) {
+        if !may_hurt || !self.has_relationship(path, seen) {
             Consequence::Verdict(detection.scope)
         } else if self.neighbours((path, source_port), seen).port == Port::Shared {
             Consequence::Note(NoteKind::RuleObserved)
@@ -88,7 +88,7 @@ impl Engine {
     pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: PacketContext) -> Neighbours {
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
-            && self.setting.sip.has(port)
+            && self.prepared.sip.has(port)
             && self.trunk_ports(path, seen).any(|it| it == port);
         if is_trunk { Neighbours { port: Port::Trunk, ..neighbours } } else { neighbours }
     }
@@ -97,7 +97,7 @@ impl Engine {
     pub(super) fn trunk_ports(&self, path: Path, seen: PacketContext) -> impl Iterator<Item = u16> {
         let is_trunk =
             self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
-        let ports = self.setting.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
+        let ports = self.prepared.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
         ports.take(if is_trunk { TRUNK_PORTS } else { 0 })
     }
 
@@ -114,12 +114,12 @@ impl Engine {
 
     /// Whether this is the address of one of our own telephone systems, as far as the sensor knows.
     pub(super) fn is_own_system(&self, address: IpAddr) -> bool {
-        self.setting.is_protected(address) || self.visibility.is_system(address)
+        self.prepared.is_protected(address) || self.visibility.is_system(address)
     }
 
     /// Whether it is configured as such, or serves several clients.
     fn is_surely_ours(&self, address: IpAddr) -> bool {
-        self.setting.is_protected(address) || self.visibility.has_clients(address)
+        self.prepared.is_protected(address) || self.visibility.has_clients(address)
     }
 
     /// Whether the source is one of our systems. An attacker becomes a registrar when a server that
@@ -132,7 +132,7 @@ impl Engine {
     /// Whether a protected system asks an address that is not. That makes no system of the address.
     pub(super) fn goes_outside(&self, path: Path) -> bool {
         self.is_between_servers
-            || (self.setting.is_protected(path.source) && !self.setting.is_protected(path.victim))
+            || (self.prepared.is_protected(path.source) && !self.prepared.is_protected(path.victim))
     }
 
     /// Whether the victim has business with the source: it registers there, calls it, or sends it
@@ -142,12 +142,12 @@ impl Engine {
         // Counters hold only the /64 of an IPv6 address, which source and victim may share.
         let are_apart = Subject::of(system) != Subject::of(address);
         let is_known = (are_apart && self.partners.has(system, address, now))
-            || self.setting.is_partner(system, address)
+            || self.prepared.is_partner(system, address)
             || self.visibility.is_system(address);
         // A system also calls its phones. Their registrations decide what they may do.
         is_known
             && !self.protected.has(address, system, now)
-            && !self.setting.policy.no_partners.contains(&address)
+            && !self.prepared.policy.no_partners.contains(&address)
     }
 
     /// Whether the charge is about calls from the network of one of the victim's carriers.
@@ -156,7 +156,7 @@ impl Engine {
             && matches!(detection.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
             && self.partners.has_beside(path.victim, path.source, now)
             && !self.protected.has(path.source, path.victim, now)
-            && !self.setting.policy.no_partners.contains(&path.source)
+            && !self.prepared.policy.no_partners.contains(&path.source)
     }
 
     /// Notes a request outside a dialog to an address that is not known as one of our systems. If a
@@ -167,11 +167,11 @@ impl Engine {
         let may_be_system = is_new
             || self.is_between_servers
             || self.visibility.has_responded(path.source)
-            || self.setting.is_protected(path.source);
+            || self.prepared.is_protected(path.source);
         if may_be_system
             && kind != AttackKind::Other
             && !seen.is_tunnelled
-            && !self.setting.is_protected(path.victim)
+            && !self.prepared.is_protected(path.victim)
         {
             self.partners.asked(path.source, path.victim, self.branch(message), seen.now);
         }
@@ -210,8 +210,8 @@ impl Engine {
         let CapturedMessage { path, source_port, is_proven, seen, .. } = *captured;
         // Of a source with standing only registrations count: a forger can have any server refuse
         // other requests. A stranger's are excused only if they are about his own user.
-        let has_business = self.has_business(path, seen);
-        let is_exempted = if kind == AttackKind::Register { has_business } else { is_own && !has_business };
+        let has_relationship = self.has_relationship(path, seen);
+        let is_exempted = if kind == AttackKind::Register { has_relationship } else { is_own && !has_relationship };
         if !is_exempted {
             return;
         }
@@ -227,7 +227,7 @@ impl Engine {
             && self.sources.get(path.source).is_some_and(|source| source.has_changed_agent);
         if walked.keeps_port && !is_shared && !is_forged {
             detection.scope = Scope::AddressPort(source_port);
-        } else if is_shared || (!is_proven && has_business) {
+        } else if is_shared || (!is_proven && has_relationship) {
             detection.most = Sanction::Observe;
         }
         let detection = Detection { is_over_budget: true, ..detection.quoting(captured) };
@@ -240,7 +240,7 @@ impl Engine {
         let CapturedMessage { message, path, seen, .. } = *captured;
         // What answers the scan of a server is no carrier.
         if self.is_own_system(path.victim)
-            || self.setting.policy.no_partners.contains(&path.victim)
+            || self.prepared.policy.no_partners.contains(&path.victim)
             || self.outgoing.is_scanning(path.source, seen.now)
         {
             return;
@@ -292,7 +292,7 @@ impl Engine {
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        if self.setting.policy.is_on_for(detection.rule, place.0.victim) {
+        if self.prepared.policy.is_on_for(detection.rule, place.0.victim) {
             let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
             self.note(place, about, (detection, seen), findings);
         }
@@ -307,10 +307,10 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
-        if !self.setting.policy.is_on_for(Rule::Flood, path.victim) {
+        if !self.prepared.policy.is_on_for(Rule::Flood, path.victim) {
             return;
         }
-        let limit = self.setting.policy.limits.flood;
+        let limit = self.prepared.policy.limits.flood;
         if let Some(count) = self.targets.new_source(path.victim, limit, seen.now) {
             let detection = Detection::new(Rule::Flood, attack, false, count).quoting(captured);
             self.alarm((path, captured.source_port), &detection, seen, findings);

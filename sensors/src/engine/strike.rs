@@ -11,7 +11,7 @@ use crate::detect::bad_registrations::Outcome;
 use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
 use crate::detect::protected::Exemption;
-use crate::detect::reports::Place;
+use crate::detect::reports::VerdictScope;
 use crate::detect::strikes::Strike;
 use crate::detect::targets::Level;
 use crate::detect::{Attempt, Ambiguity, Strength, Subject, line};
@@ -91,7 +91,7 @@ impl Engine {
             None => {}
         }
         let is_certain = strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
-        let sources = self.setting.policy.limits.account_sources;
+        let sources = self.prepared.policy.limits.account_sources;
         if is_certain && self.accounts.rejected(attempt.account, Subject::of(path.source), sources, seen.now)
         {
             let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
@@ -104,7 +104,7 @@ impl Engine {
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
         let strike = self.strike_of(rejected, (strength, ambiguity), facts.neighbours.port);
-        let (policy, ends) = (&self.setting.policy, (path.source, path.victim));
+        let (policy, ends) = (&self.prepared.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
         let Some(outcome) = self.bad_registrations.strike(ends, (strike, facts), is_on) else { return };
@@ -179,7 +179,7 @@ impl Engine {
         let Triggered { rule, evidence, count, mut scope, most } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
-            && outcome.failures < self.setting.policy.limits.very_slow.count;
+            && outcome.failures < self.prepared.policy.limits.very_slow.count;
         if let Scope::Prefix(length @ ..Subject::OWN) = scope
             && self.protected.has_within(path.source, length, seen.now)
         {
@@ -188,8 +188,8 @@ impl Engine {
         }
         // Further guesses of a reported attack must not cost a quotation.
         let is_exempted = most == Sanction::Observe || self.is_exempted(path);
-        let about = Place::of(self.scope_for(path, (scope, most), seen), path.victim, is_exempted);
-        let is_news = self.reports.is_news((Subject::of(path.source), about), rule, evidence, seen.now);
+        let about = VerdictScope::of(self.scope_for(path, (scope, most), seen), path.victim, is_exempted);
+        let is_news = self.reports.should_report((Subject::of(path.source), about), rule, evidence, seen.now);
         if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
             return;
         }
@@ -222,7 +222,7 @@ impl Engine {
     /// The standing of an attempt's source.
     fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
         let Rejected { path, seen, attempt, .. } = *rejected;
-        let (is_known, neighbours) = (self.has_business(path, seen), self.neighbours(rejected.place(), seen));
+        let (is_known, neighbours) = (self.has_relationship(path, seen), self.neighbours(rejected.place(), seen));
         SourceFacts {
             is_known,
             is_only_caller: is_known
@@ -230,15 +230,15 @@ impl Engine {
                 && !self.is_partner(path, seen.now),
             neighbours,
             is_account_attacked: false,
-            is_from_sip_port: self.setting.sip.has(attempt.source_port),
+            is_from_sip_port: self.prepared.sip.has(attempt.source_port),
             is_registration: attempt.kind == AttackKind::Register,
             is_system_new: !self.protected.has_system(path.victim),
             checks_old_nonces: rejected.is_by_asterisk(),
             may_have_valid_nonce: attempt.may_have_valid_nonce,
-            may_be_ours: self.setting.sip.has(attempt.source_port)
+            may_be_ours: self.prepared.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
                 && EXTENSION < rejected.owner().user.len()
-                && !self.setting.is_protected(path.victim),
+                && !self.prepared.is_protected(path.victim),
         }
     }
 
@@ -251,7 +251,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
-        let limit = self.setting.policy.limits.unknown_sources;
+        let limit = self.prepared.policy.limits.unknown_sources;
         let Level::Raised { sources, is_news } =
             self.targets.failed(path.source, path.victim, limit, seen.now)
         else {

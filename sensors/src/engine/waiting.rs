@@ -103,8 +103,8 @@ impl Engine {
     /// refuses without asking for a password because they were removed.
     pub(super) fn may_be_removed_accounts(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> bool {
         detection.attack == AttackKind::Register
-            && detection.count < self.setting.policy.limits.users.count.saturating_mul(LENIENCE)
-            && !self.has_business(path, seen)
+            && detection.count < self.prepared.policy.limits.users.count.saturating_mul(LENIENCE)
+            && !self.has_relationship(path, seen)
             && self
                 .sources
                 .get(path.source)
@@ -123,7 +123,7 @@ impl Engine {
     /// Whether a source that is charged with a sweep is monitoring, or may yet show that it is.
     pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
         let source =
-            self.sources.get(place.0.source).filter(|_| self.setting.policy.limits.spares_monitoring);
+            self.sources.get(place.0.source).filter(|_| self.prepared.policy.limits.spares_monitoring);
         let Some(source) = source else { return false };
         match source.monitoring() {
             Monitoring::Yes => true,

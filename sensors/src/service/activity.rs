@@ -29,7 +29,8 @@ pub struct Activity {
     /// There was no room for some facts.
     pub(super) has_lost: bool,
     /// The same for signs.
-    pub(super) has_lost_signs: bool,
+    #[serde(rename = "has_lost_signs")]
+    pub(super) has_lost_indicators: bool,
 }
 
 impl Activity {
@@ -44,7 +45,7 @@ impl Activity {
             facts: Vec::new(),
             connections: BTreeMap::new(),
             has_lost: false,
-            has_lost_signs: false,
+            has_lost_indicators: false,
         }
     }
 
@@ -59,7 +60,7 @@ impl Activity {
 
     /// The number of facts that may add a phone, a call or a trunk.
     pub(super) fn changes(&self) -> usize {
-        self.facts.iter().filter(|fact| !matches!(fact, Fact::Sign(_))).count()
+        self.facts.iter().filter(|fact| !matches!(fact, Fact::Indicator(_))).count()
     }
 }
 
@@ -78,7 +79,8 @@ pub(crate) enum Sent {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Peer {
     /// The port and the user of requests that came before any response.
-    pub(super) askers: Vec<(u16, Id)>,
+    #[serde(rename = "askers")]
+    pub(super) requesters: Vec<(u16, Id)>,
     pub(super) has_response: bool,
 }
 
@@ -88,13 +90,14 @@ pub(super) enum Fact {
     Registration(Box<Registration>),
     Call(Dialog, CallStep),
     Trunk(Id, TrunkStep),
-    Sign(Sign),
+    #[serde(rename = "Sign")]
+    Indicator(Indicator),
 }
 
 /// Something that shows whether a part of the service works, if it is about a phone or a carrier.
 /// An `id` is that of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Sign {
+pub(super) enum Indicator {
     /// The system has refused a REGISTER for this address of record.
     NotRegistered {
         id: Id,
@@ -119,7 +122,7 @@ pub(super) enum Sign {
     },
 }
 
-impl Sign {
+impl Indicator {
     /// The status that stands for a challenge, after which the system asks again.
     pub(super) const GOES_ON: u16 = 100;
 }

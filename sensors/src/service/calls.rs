@@ -190,7 +190,7 @@ impl Calls {
     }
 
     /// No sensor has watched for a short time.
-    pub(super) fn bridge(&mut self, now: Timestamp) {
+    pub(super) fn bridge_gap(&mut self, now: Timestamp) {
         self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
     }
 

@@ -25,7 +25,7 @@ const PASSED_ON_WITHIN: Duration = Duration::from_secs(5);
 
 /// The calls that a carrier has refused since it took one.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-struct Row {
+struct RefusalStreak {
     /// No more than [`NUMBERS`].
     numbers: BTreeSet<Id>,
     count: u32,
@@ -45,7 +45,7 @@ struct Carrier {
     calls: Wait,
     /// Calls without a response that are not yet counted as failed.
     unanswered: u32,
-    refused: Row,
+    refused: RefusalStreak,
     used_at: Timestamp,
 }
 
@@ -81,7 +81,7 @@ impl Carrier {
         (self.checks, self.calls, self.unanswered) = (Wait::default(), Wait::default(), 0);
         match status {
             ..200 => return None,
-            200..=299 | 486 => (self.refused, self.takes_calls) = (Row::default(), true),
+            200..=299 | 486 => (self.refused, self.takes_calls) = (RefusalStreak::default(), true),
             401..=403 | 407 | 408 | 488 | 500..=599 => {
                 let row = &mut self.refused;
                 if row.numbers.len() < NUMBERS {
@@ -164,7 +164,7 @@ impl Carriers {
 
     /// Whether a carrier may be the reason for which the system refuses a call now.
     pub(super) fn explain_refusal(&self, now: Timestamp) -> bool {
-        let has_refused = |row: &Row| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
+        let has_refused = |row: &RefusalStreak| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
         self.0.values().any(|held| held.is_silent() || has_refused(&held.refused))
     }
 
@@ -179,10 +179,10 @@ impl Carriers {
     }
 
     /// A response may have been missed.
-    pub(super) fn bridge(&mut self) {
+    pub(super) fn bridge_gap(&mut self) {
         for held in self.0.values_mut() {
-            held.checks.bridge();
-            held.calls.bridge();
+            held.checks.bridge_gap();
+            held.calls.bridge_gap();
             held.unanswered = 0;
         }
     }
@@ -192,7 +192,7 @@ impl Carriers {
             held.checks.dismiss(at);
             held.calls.dismiss(at);
             if held.refused.at <= at {
-                held.refused = Row::default();
+                held.refused = RefusalStreak::default();
             }
         }
     }

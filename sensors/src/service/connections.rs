@@ -40,7 +40,7 @@ impl Connections {
     }
 
     /// Follows what the system has sent. Only data adds a connection, since that proves it open.
-    pub(super) fn hear(&mut self, ends: Ends, sent: Sent, places: usize, now: Timestamp) {
+    pub(super) fn ingest(&mut self, ends: Ends, sent: Sent, places: usize, now: Timestamp) {
         match sent {
             Sent::Data { sequence, acknowledged } if self.len() < places || self.0.contains_key(&ends) => {
                 self.0.insert(ends, Numbers { sequence, acknowledged, used_at: now });

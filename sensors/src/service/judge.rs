@@ -8,10 +8,10 @@ use std::time::Duration;
 use log_format::outcomes::{Outcome, Outcomes, Part};
 use log_format::time::Timestamp;
 
-use super::activity::{Attempt, Peer, Purpose, Sign, Target};
+use super::activity::{Attempt, Peer, Purpose, Indicator, Target};
 use super::ids::Id;
 use super::incoming::{Incoming, Response};
-use super::reader::{MAX_ASKERS, MAX_PEERS};
+use super::reader::{MAX_REQUESTERS, MAX_PEERS};
 use super::system::System;
 
 /// The most transactions that are remembered, so that a second sensor's report does not count.
@@ -35,41 +35,41 @@ impl Counted {
 }
 
 impl System {
-    pub(super) fn hear_peers(&mut self, peers: &BTreeMap<IpAddr, Peer>, now: Timestamp) {
+    pub(super) fn ingest_peers(&mut self, peers: &BTreeMap<IpAddr, Peer>, now: Timestamp) {
         for (address, peer) in peers.iter().take(MAX_PEERS) {
-            let is_phone = |(port, user): &(u16, Id)| self.phones.has_asker((*address, *port).into(), *user);
+            let is_phone = |(port, user): &(u16, Id)| self.phones.has_requester((*address, *port).into(), *user);
             if peer.has_response {
                 self.responses.responded(*address, self.phones.has_address(*address), now);
-            } else if peer.askers.iter().take(MAX_ASKERS).any(is_phone) {
+            } else if peer.requesters.iter().take(MAX_REQUESTERS).any(is_phone) {
                 self.responses.asked(*address, now);
             }
         }
     }
 
-    pub(super) fn hear_sign(&mut self, sign: Sign, now: Timestamp) {
-        match sign {
-            Sign::NotRegistered { id, record, source, status } => {
+    pub(super) fn ingest_indicator(&mut self, indicator: Indicator, now: Timestamp) {
+        match indicator {
+            Indicator::NotRegistered { id, record, source, status } => {
                 if self.phones.has_record_at(record, source) && self.counted.is_new(id) {
                     let phones = || self.phones.present(now).count();
                     self.registrations.refused((record, source), status, phones, now);
                 }
             }
-            Sign::Called(attempt) => self.called(&attempt, now),
-            Sign::Authenticates { call, cseq } => self.incoming.authenticates(call, cseq),
+            Indicator::Called(attempt) => self.called(&attempt, now),
+            Indicator::Authenticates { call, cseq } => self.incoming.authenticates(call, cseq),
             // The network may not yet know where a server has moved.
-            Sign::Asked(_) if now < self.settled_at => {}
-            Sign::Asked(target) if self.phones.has_peer(target.address, target.user) => {
+            Indicator::Asked(_) if now < self.settled_at => {}
+            Indicator::Asked(target) if self.phones.has_peer(target.address, target.user) => {
                 if target.purpose == Purpose::Check {
                     self.phones.checked(target.address, now);
                 }
             }
-            Sign::Asked(target) => {
+            Indicator::Asked(target) => {
                 let is_new =
                     matches!(target.purpose, Purpose::Call { .. }) && self.counted.is_new(!target.id);
                 self.carriers.asked(&target, is_new, now);
             }
-            Sign::Replied(target, status) => self.replied(&target, status, now),
-            Sign::Closed { peer, port } => self.phones.closed(peer, port, now),
+            Indicator::Replied(target, status) => self.replied(&target, status, now),
+            Indicator::Closed { peer, port } => self.phones.closed(peer, port, now),
         }
     }
 
@@ -135,7 +135,7 @@ impl System {
             Purpose::Call { .. } => {
                 matches!(status, 200..=299)
                     && !self.phones.has_address(address.ip())
-                    && (target.is_number || self.sight.has_waited(now))
+                    && (target.is_number || self.completeness.has_waited(now))
             }
         };
         let ends_call = matches!(target.purpose, Purpose::Call { .. }) && 200 <= status;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Phone;
 use super::activity::Grant;
-use super::habits::Habits;
+use super::intermittent::IntermittentPhones;
 use super::ids::{self, Id};
 use super::presence::Presence;
 
@@ -74,13 +74,13 @@ impl Binding {
     }
 
     /// The phone is back. Returns since when it has been there without a break.
-    fn come_back(&self, habits: &mut Habits, is_missed: bool, now: Timestamp) -> Timestamp {
+    fn come_back(&self, intermittent: &mut IntermittentPhones, is_missed: bool, now: Timestamp) -> Timestamp {
         let away = self.gone_since(now).map_or(Duration::ZERO, |since| now.since(since));
         if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
             return self.presence.since;
         }
         if !is_missed || NIGHT <= away {
-            habits.note(self.device, now);
+            intermittent.note(self.device, now);
         }
         now
     }
@@ -102,7 +102,8 @@ pub(super) struct Absence {
 #[serde(from = "Saved")]
 pub(super) struct Phones {
     bindings: BTreeMap<Key, Binding>,
-    habits: Habits,
+    #[serde(rename = "habits")]
+    intermittent: IntermittentPhones,
     #[serde(skip)]
     by_address: BTreeSet<(IpAddr, u16, Key)>,
 }
@@ -110,13 +111,14 @@ pub(super) struct Phones {
 #[derive(Deserialize)]
 struct Saved {
     bindings: BTreeMap<Key, Binding>,
-    habits: Habits,
+    #[serde(rename = "habits")]
+    intermittent: IntermittentPhones,
 }
 
 impl From<Saved> for Phones {
-    fn from(Saved { bindings, habits }: Saved) -> Self {
+    fn from(Saved { bindings, intermittent }: Saved) -> Self {
         let by_address = bindings.iter().map(|(key, held)| place(*key, held)).collect();
-        Self { bindings, habits, by_address }
+        Self { bindings, intermittent, by_address }
     }
 }
 
@@ -166,10 +168,10 @@ impl Phones {
         &mut self,
         address: IpAddr,
         port: Option<u16>,
-        mut change: impl FnMut(&mut Binding, &mut Habits),
+        mut change: impl FnMut(&mut Binding, &mut IntermittentPhones),
     ) {
         for (_, _, key) in self.by_address.range(places(address, port)) {
-            self.bindings.get_mut(key).into_iter().for_each(|held| change(held, &mut self.habits));
+            self.bindings.get_mut(key).into_iter().for_each(|held| change(held, &mut self.intermittent));
         }
     }
 
@@ -182,7 +184,7 @@ impl Phones {
     }
 
     /// Whether a phone has this address and port, and this account.
-    pub(super) fn has_asker(&self, address: SocketAddr, user: Id) -> bool {
+    pub(super) fn has_requester(&self, address: SocketAddr, user: Id) -> bool {
         self.at(address.ip(), Some(address.port())).any(|held| held.user == user)
     }
 
@@ -198,10 +200,10 @@ impl Phones {
     /// Whether an address of record has had phones, or else the system has, and none is there.
     pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
         let mut phones = self.bindings.range(contacts_of(record)).peekable();
-        if phones.peek().is_some() || self.habits.has(record) {
+        if phones.peek().is_some() || self.intermittent.has(record) {
             return phones.all(|(_, held)| held.gone_since(now).is_some());
         }
-        (self.len() != 0 || !self.habits.is_empty()) && self.present(now).next().is_none()
+        (self.len() != 0 || !self.intermittent.is_empty()) && self.present(now).next().is_none()
     }
 
     /// The phones of the addresses where none is left, by address; and whether that is everywhere.
@@ -214,7 +216,7 @@ impl Phones {
                 since,
                 stayed: since.since(held.presence.since),
                 is_exempted: held.is_exempted(now),
-                comes_and_goes: self.habits.has(held.device),
+                comes_and_goes: self.intermittent.has(held.device),
             })
         }));
         let is_none_left = absences.len() == counted().count();
@@ -248,7 +250,7 @@ impl Phones {
     /// it lists none, the account has signed off, and its lapsed contacts go too.
     pub(super) fn keep_only(&mut self, record: Id, contacts: &[Id], now: Timestamp) {
         if contacts.is_empty() {
-            self.habits.note(record, now);
+            self.intermittent.note(record, now);
         }
         // An awaited phone whose registration the system has lost is still awaited.
         for ((_, contact), held) in self.bindings.range_mut(contacts_of(record)) {
@@ -285,7 +287,7 @@ impl Phones {
         let device = ids::device(record, &user_agent);
         let mut presence = Presence::new(now, connection.map(|port| (port, now)));
         if let Some(held) = twin {
-            let since = held.come_back(&mut self.habits, is_missed, now);
+            let since = held.come_back(&mut self.intermittent, is_missed, now);
             if held.phone.address.ip() == address.ip() {
                 presence.since = since;
             }
@@ -397,9 +399,9 @@ impl Phones {
     /// This address has responded to the system's OPTIONS. Returns whether it is registered.
     pub(super) fn answered(&mut self, address: SocketAddr, is_missed: bool, now: Timestamp) -> bool {
         let mut is_registered = false;
-        self.change_at(address.ip(), Some(address.port()), |held, habits| {
+        self.change_at(address.ip(), Some(address.port()), |held, intermittent| {
             if now < held.phone.until {
-                held.presence.since = held.come_back(habits, is_missed, now);
+                held.presence.since = held.come_back(intermittent, is_missed, now);
                 held.presence.answered();
                 is_registered = true;
             }
@@ -418,7 +420,7 @@ impl Phones {
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
-    pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
+    pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
         for held in self.bindings.values_mut().filter(|held| held.period != 0) {
             let period = Duration::from_secs(held.period.into());
             let due = held.refreshed_at.after(period);
@@ -439,7 +441,7 @@ impl Phones {
     pub(super) fn exempt_at(&mut self, address: IpAddr, now: Timestamp) {
         self.change_at(address, None, |held, _| {
             held.exempt(now, now);
-            held.presence.bridge();
+            held.presence.bridge_gap();
         });
     }
 
@@ -471,12 +473,12 @@ impl Phones {
         for ((record, _), held) in
             self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip()))
         {
-            self.habits.note(record, now);
+            self.intermittent.note(record, now);
             if NIGHT <= now.since(held.phone.until) {
-                self.habits.note(held.device, now);
+                self.intermittent.note(held.device, now);
             }
         }
-        self.habits.sweep(now);
+        self.intermittent.sweep(now);
     }
 
     pub(super) fn forget_all(&mut self) {
@@ -487,7 +489,7 @@ impl Phones {
     /// Takes over the phones of a former host that have not registered here, up to `most` in all.
     /// Returns false if some have no room.
     pub(super) fn merge(&mut self, former: Self, most: usize) -> bool {
-        self.habits.merge(former.habits);
+        self.intermittent.merge(former.intermittent);
         let (seen, mut fits) = (BTreeSet::from_iter(self.bindings.values().map(|held| held.device)), true);
         for (key, mut held) in former.bindings {
             if let Some(own) = self.bindings.get_mut(&key) {

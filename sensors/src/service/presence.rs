@@ -80,13 +80,13 @@ impl Presence {
     }
 
     /// An answer may have been missed.
-    pub(super) const fn bridge(&mut self) {
-        self.checks.bridge();
+    pub(super) const fn bridge_gap(&mut self) {
+        self.checks.bridge_gap();
     }
 
     /// The system has stopped, which ends its connections through no fault of the phone.
     pub(super) const fn restarted(&mut self) {
         (self.connection, self.closed_at) = (None, None);
-        self.bridge();
+        self.bridge_gap();
     }
 }

@@ -2,7 +2,7 @@
 //! A request of a stranger alone only ever takes a place in a table that evicts its oldest entry.
 
 mod numbers;
-mod signs;
+mod indicators;
 mod visitors;
 
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
 use numbers::Numbers;
-pub(super) use signs::{MAX_ASKERS, MAX_PEERS, MAX_SEGMENTS};
-use signs::{MAX_SIGNS, Probe};
+pub(super) use indicators::{MAX_REQUESTERS, MAX_PEERS, MAX_SEGMENTS};
+use indicators::{MAX_INDICATORS, Probe};
 use visitors::Visitors;
 
 /// The most addresses of named networks that are followed besides the single addresses.
@@ -33,7 +33,7 @@ const MAX_FACTS_IN_ALL: usize = 32_768;
 const MAX_PROVOKED: usize = 256;
 const MAX_PROVOKED_IN_ALL: usize = 4_096;
 /// The most facts of all kinds in the report about one system.
-pub(super) const MAX_REPORTED: usize = MAX_FACTS + MAX_PROVOKED + MAX_SIGNS;
+pub(super) const MAX_REPORTED: usize = MAX_FACTS + MAX_PROVOKED + MAX_INDICATORS;
 
 /// A system's address and a transaction.
 type Waiting<V> = Table<(IpAddr, Id), V>;
@@ -48,7 +48,7 @@ pub(crate) enum Source {
 }
 
 /// A message on its way.
-pub(crate) struct Passage<'m, 'b> {
+pub(crate) struct MessageInTransit<'m, 'b> {
     pub(crate) message: &'m Message<'b>,
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
@@ -75,12 +75,12 @@ struct Followed {
     /// The places that are taken in its report.
     facts: usize,
     provoked: usize,
-    signs: usize,
+    indicators: usize,
 }
 
 impl Followed {
     const fn new(address: IpAddr, is_member: bool) -> Self {
-        Self { activity: Activity::new(address), is_member, sender: 0, facts: 0, provoked: 0, signs: 0 }
+        Self { activity: Activity::new(address), is_member, sender: 0, facts: 0, provoked: 0, indicators: 0 }
     }
 
     const fn has_room_for_provoked(&self, in_all: usize) -> bool {
@@ -103,7 +103,7 @@ pub(crate) struct Reader {
     /// The places that are taken in the reports of all systems.
     facts: usize,
     provoked: usize,
-    signs: usize,
+    indicators: usize,
     peers: usize,
     segments: usize,
 }
@@ -122,7 +122,7 @@ impl Reader {
             visitors: Visitors::new(key),
             facts: 0,
             provoked: 0,
-            signs: 0,
+            indicators: 0,
             peers: 0,
             segments: 0,
         };
@@ -161,18 +161,18 @@ impl Reader {
 
     /// Whether a message has the MAC address of the system that is its source. That is the one
     /// which answers a REGISTER from another MAC address: a forger has only the router's for both.
-    pub(crate) fn is_own_sender(&mut self, passage: &Passage<'_, '_>) -> bool {
-        let (message, address) = (passage.message, passage.from.ip());
-        if self.has_sender(address, passage.sender) {
+    pub(crate) fn is_own_sender(&mut self, transit: &MessageInTransit<'_, '_>) -> bool {
+        let (message, address) = (transit.message, transit.from.ip());
+        if self.has_sender(address, transit.sender) {
             return true;
         }
         let is_answer = message.status().is_some()
             && method_of(message) == b"REGISTER"
             && (self.registers.get(&(address, ids::transaction(message)))).is_some_and(|request| {
-                request.source.ip() == passage.to.ip() && request.sender != passage.sender
+                request.source.ip() == transit.to.ip() && request.sender != transit.sender
             });
         if is_answer && let Some(system) = self.enter(address) {
-            system.sender = passage.sender;
+            system.sender = transit.sender;
         }
         is_answer
     }
@@ -186,35 +186,35 @@ impl Reader {
     }
 
     /// Reads a message that a followed system has sent. `listens`: it comes from a port for SIP.
-    pub(crate) fn sent(&mut self, passage: &Passage<'_, '_>, listens: bool, has_standing: impl Fn() -> bool) {
-        let Some(Followed { activity, .. }) = self.enter(passage.from.ip()) else { return };
+    pub(crate) fn sent(&mut self, transit: &MessageInTransit<'_, '_>, listens: bool, has_standing: impl Fn() -> bool) {
+        let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else { return };
         activity.has_sent = true;
-        activity.has_reported |= passage.origin == Source::ReportedConnection;
-        match passage.message.start {
-            StartLine::Request { method, uri, .. } => self.own_request(passage, method, uri),
+        activity.has_reported |= transit.origin == Source::ReportedConnection;
+        match transit.message.start {
+            StartLine::Request { method, uri, .. } => self.own_request(transit, method, uri),
             StartLine::Response { status, .. } => {
                 // The host asks over UDP, so that port tells it most.
-                if listens && (passage.origin == Source::Datagram || activity.served_on.is_none()) {
-                    activity.served_on = Some(passage.from.port());
+                if listens && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
+                    activity.served_on = Some(transit.from.port());
                 }
-                if let Some(peer) = self.peer(passage.from.ip(), passage.to.ip(), &has_standing) {
-                    peer.askers.clear();
+                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &has_standing) {
+                    peer.requesters.clear();
                     peer.has_response = true;
                 }
-                self.own_response(passage, status, has_standing);
+                self.own_response(transit, status, has_standing);
             }
         }
     }
 
     /// Reads a message to a followed system.
-    pub(crate) fn received(&mut self, passage: &Passage<'_, '_>, has_standing: impl Fn() -> bool) {
-        let (message, system) = (passage.message, passage.to.ip());
+    pub(crate) fn received(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: impl Fn() -> bool) {
+        let (message, system) = (transit.message, transit.to.ip());
         let method = match message.start {
             StartLine::Request { method, .. } => method,
-            StartLine::Response { status, .. } => return self.peer_response(passage, status),
+            StartLine::Response { status, .. } => return self.peer_response(transit, status),
         };
         if method == b"REGISTER"
-            && let Some(request) = Request::of(message, passage.from, passage.sender)
+            && let Some(request) = Request::of(message, transit.from, transit.sender)
         {
             let key = (system, ids::transaction(message));
             // A second capture of the same packet may have another MAC address.
@@ -224,18 +224,18 @@ impl Reader {
         } else if method == b"INVITE" && !is_in_dialog(message) {
             self.invites.insert((system, ids::transaction(message)), message.has_credentials());
             if message.has_credentials() {
-                self.note_credentials(passage, has_standing());
+                self.note_credentials(transit, has_standing());
             }
         }
         if method != b"ACK" {
-            self.note_asker(passage, has_standing);
+            self.note_requester(transit, has_standing);
         }
     }
 
-    fn own_request(&mut self, passage: &Passage<'_, '_>, method: &[u8], uri: &[u8]) {
-        let (message, system) = (passage.message, passage.from.ip());
+    fn own_request(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
+        let (message, system) = (transit.message, transit.from.ip());
         if !is_in_dialog(message) {
-            self.note_probe(passage, method, uri);
+            self.note_probe(transit, method, uri);
         }
         let own = match method {
             // A proxy passes on a stranger's BYE, too.
@@ -271,8 +271,8 @@ impl Reader {
         }
     }
 
-    fn own_response(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: impl Fn() -> bool) {
-        let (message, system) = (passage.message, passage.from.ip());
+    fn own_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, has_standing: impl Fn() -> bool) {
+        let (message, system) = (transit.message, transit.from.ip());
         let key = || (system, ids::transaction(message));
         let method = method_of(message);
         let opening = match (status, method) {
@@ -287,13 +287,13 @@ impl Reader {
             {
                 self.numbers.called(system, to.user());
             }
-            self.note_called(passage, status, has_standing());
+            self.note_called(transit, status, has_standing());
         }
         let opens = opening.is_some();
         let (step, is_provoked) = match (status, method) {
             (200..=299, b"REGISTER") => {
-                let is_connected = matches!(passage.origin, Source::Connection | Source::ReportedConnection);
-                let port = is_connected.then_some(passage.from.port());
+                let is_connected = matches!(transit.origin, Source::Connection | Source::ReportedConnection);
+                let port = is_connected.then_some(transit.from.port());
                 let accepted =
                     self.registers.remove(&key()).and_then(|request| request.accepted(message, port));
                 if let Some(registration) = accepted {
@@ -303,7 +303,7 @@ impl Reader {
             }
             (300.., b"REGISTER") => {
                 if let Some(request) = self.registers.remove(&key()) {
-                    self.note_not_registered(passage, (&request, status), has_standing);
+                    self.note_not_registered(transit, (&request, status), has_standing);
                 }
                 return;
             }
@@ -327,9 +327,9 @@ impl Reader {
 
     /// A response counts only if it repeats the branch of the system's request, which no third
     /// party knows.
-    fn peer_response(&mut self, passage: &Passage<'_, '_>, status: u16) {
-        let (message, system) = (passage.message, passage.to.ip());
-        self.note_reply(passage, status);
+    fn peer_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
+        let (message, system) = (transit.message, transit.to.ip());
+        self.note_reply(transit, status);
         if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
             return;
         }
@@ -338,7 +338,7 @@ impl Reader {
         let fact = match (std::mem::replace(own, Own::Answered), status) {
             (Own::Register(_, requested), _) if requested.is_removal() => return,
             (Own::Register(trunk, requested), 200..=299) => {
-                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: requested.granted(message, passage.to).1 })
+                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: requested.granted(message, transit.to).1 })
             }
             (Own::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
             (Own::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),
@@ -372,9 +372,9 @@ impl Reader {
             });
             self.members = self.systems.values().filter(|system| system.is_member).count();
         }
-        (self.facts, self.provoked, self.signs, self.peers, self.segments) = (0, 0, 0, 0, 0);
+        (self.facts, self.provoked, self.indicators, self.peers, self.segments) = (0, 0, 0, 0, 0);
         let taken = self.systems.iter_mut().filter_map(|(address, system)| {
-            (system.facts, system.provoked, system.signs) = (0, 0, 0);
+            (system.facts, system.provoked, system.indicators) = (0, 0, 0);
             let idle = Activity::new(*address);
             (system.activity != idle).then(|| std::mem::replace(&mut system.activity, idle))
         });

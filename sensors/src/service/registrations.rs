@@ -16,16 +16,16 @@ const REFUSALS: u32 = 3;
 const PHONES: usize = 3;
 
 /// An address of record, and the address of its phone.
-type Asker = (Id, IpAddr);
+type Registrant = (Id, IpAddr);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Registrations {
     /// The phones that were refused since the last success, with the refusals that count.
-    refused: BTreeMap<Asker, u32>,
+    refused: BTreeMap<Registrant, u32>,
     /// Of those refusals, the ones with 5xx.
     faults: u32,
     /// Phones that were refused before another one succeeded. They have a problem of their own.
-    apart: BTreeSet<Asker>,
+    apart: BTreeSet<Registrant>,
     refused_at: Timestamp,
     failure: Option<u16>,
     works: bool,
@@ -33,13 +33,13 @@ pub(super) struct Registrations {
 
 impl Registrations {
     /// A known phone was refused. `phones` counts those that the system has.
-    pub(super) fn refused(&mut self, asker: Asker, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
-        let is_new = !self.refused.contains_key(&asker);
-        if self.apart.contains(&asker) || (is_new && MAX_REFUSED <= self.refused.len()) {
+    pub(super) fn refused(&mut self, requester: Registrant, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
+        let is_new = !self.refused.contains_key(&requester);
+        if self.apart.contains(&requester) || (is_new && MAX_REFUSED <= self.refused.len()) {
             return;
         }
         self.refused_at = now;
-        let count = self.refused.entry(asker).or_default();
+        let count = self.refused.entry(requester).or_default();
         // The first challenge may be for a used nonce.
         if is_new && matches!(status, 401 | 407) {
             return;
@@ -57,7 +57,7 @@ impl Registrations {
         REFUSALS <= refusals && (PHONES <= refused || (refused == 2 && phones() <= 2 * refused))
     }
 
-    pub(super) fn accepted(&mut self, asker: Asker) {
+    pub(super) fn accepted(&mut self, requester: Registrant) {
         let refused = std::mem::take(&mut self.refused).into_iter().filter(|(_, count)| *count != 0);
         for (other, _) in refused {
             if MAX_REFUSED <= self.apart.len() {
@@ -65,7 +65,7 @@ impl Registrations {
             }
             self.apart.insert(other);
         }
-        self.apart.remove(&asker);
+        self.apart.remove(&requester);
         (self.faults, self.failure, self.works) = (0, None, true);
     }
 

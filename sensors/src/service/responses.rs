@@ -87,7 +87,7 @@ impl Responses {
     }
 
     /// A response may have been missed.
-    pub(super) fn bridge(&mut self) {
+    pub(super) fn bridge_gap(&mut self) {
         self.ignored.retain(|_, held| held.fails());
     }
 

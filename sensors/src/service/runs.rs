@@ -55,7 +55,7 @@ impl System {
         // Nobody has seen the end of a run that a power cut has ended.
         let phones = self.end_run(self.unwatched_from.map_or(began, |from| from.min(began)), began);
         self.run = Run::Began { at: began, phones };
-        self.sight.started(began);
+        self.completeness.started(began);
         true
     }
 

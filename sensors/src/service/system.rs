@@ -21,7 +21,7 @@ use super::refusals::Refusals;
 use super::registrations::Registrations;
 use super::responses::Responses;
 use super::runs::Run;
-use super::sight::Sight;
+use super::completeness::Completeness;
 use super::trunks::Trunks;
 
 /// The most phones, and the most legs of calls, of one address.
@@ -36,7 +36,8 @@ const BEFORE_ARRIVAL: Duration = Duration::from_secs(600);
 pub(super) struct System {
     /// The server that has the address; `None`: it is a named system's.
     pub(super) owner: Option<VpsId>,
-    pub(super) sight: Sight,
+    #[serde(rename = "sight")]
+    pub(super) completeness: Completeness,
     pub(super) phones: Phones,
     pub(super) calls: Calls,
     pub(super) connections: Connections,
@@ -70,7 +71,7 @@ impl System {
     pub(super) fn new(owner: Option<VpsId>, watched_since: Option<Timestamp>) -> Self {
         Self {
             owner,
-            sight: Sight::new(watched_since),
+            completeness: Completeness::new(watched_since),
             phones: Phones::default(),
             calls: Calls::default(),
             connections: Connections::default(),
@@ -100,15 +101,15 @@ impl System {
 
     /// Takes in an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`: the
     /// host has places for connections to spare.
-    pub(super) fn hear(&mut self, activity: Activity, (most, is_roomy): (usize, bool), now: Timestamp) {
+    pub(super) fn ingest(&mut self, activity: Activity, (most, is_roomy): (usize, bool), now: Timestamp) {
         let Activity { served_on, has_reported, peers, facts, connections, mut has_lost, .. } = activity;
         self.is_stopped &= !activity.has_sent;
         if activity.has_tls_client {
-            self.sight.has_tls_client(now);
+            self.completeness.has_tls_client(now);
         }
         self.served = served_on.map(|port| (now, port)).or(self.served);
         if has_reported {
-            self.sight.reported(now);
+            self.completeness.reported(now);
         }
         for fact in facts.into_iter().take(MAX_REPORTED) {
             let has_room = self.len() < most;
@@ -118,18 +119,18 @@ impl System {
                     has_lost |= !self.calls.step(dialog, step, has_room && self.calls.len() < MAX_LEGS, now);
                 }
                 Fact::Trunk(trunk, step) => self.trunks.step(trunk, step, now),
-                Fact::Sign(sign) => self.hear_sign(sign, now),
+                Fact::Indicator(indicator) => self.ingest_indicator(indicator, now),
             }
         }
-        self.hear_peers(&peers, now);
+        self.ingest_peers(&peers, now);
         let places = self.owner.map_or(0, |_| Connections::places(self.phones.len(), is_roomy));
         for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
-            self.connections.hear(ends, sent, places, now);
+            self.connections.ingest(ends, sent, places, now);
         }
         if has_lost {
             self.phones.forget_lapsed(Duration::ZERO, |_| false, now);
             self.lose(now, now);
-        } else if activity.has_lost_signs {
+        } else if activity.has_lost_indicators {
             self.forget_open_requests();
         }
     }
@@ -148,7 +149,7 @@ impl System {
         let (address, is_new) = (grant.address.ip(), !self.phones.has(record, grant.contact));
         let former = self.phones.former_address(record, &grant).map(|former| former.ip());
         let is_missed = self.offices.misses(former.unwrap_or(address));
-        self.sight.granted(&grant, is_new, now);
+        self.completeness.granted(&grant, is_new, now);
         self.registrations.accepted((record, address));
         self.offices.is_back(address);
         if former != Some(address) {
@@ -172,26 +173,26 @@ impl System {
     /// Responses may have been missed. What fails already goes on failing.
     fn forget_open_requests(&mut self) {
         self.incoming = Incoming::default();
-        self.responses.bridge();
-        self.carriers.bridge();
-        self.phones.presences().for_each(Presence::bridge);
+        self.responses.bridge_gap();
+        self.carriers.bridge_gap();
+        self.phones.presences().for_each(Presence::bridge_gap);
     }
 
     /// No sensor has watched between these times, which are close.
-    pub(super) fn bridge(&mut self, from: Timestamp, to: Timestamp) {
-        self.phones.bridge(from, to);
+    pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
+        self.phones.bridge_gap(from, to);
         self.phones.exempt(from, to);
-        self.calls.bridge(to);
-        self.trunks.bridge(to);
+        self.calls.bridge_gap(to);
+        self.trunks.bridge_gap(to);
         self.forget_open_requests();
     }
 
     /// So much was missed between these times that the counts are unknown.
     pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
-        self.sight.lose(to);
+        self.completeness.lose(to);
         self.phones.exempt(from, to);
         self.calls.end_all();
-        self.trunks.bridge(to);
+        self.trunks.bridge_gap(to);
         self.forget_open_requests();
     }
 
@@ -209,10 +210,10 @@ impl System {
         if !self.is_stopped {
             let mut tally = super::calls::Tally::default();
             self.calls.add_to(&mut tally, now);
-            self.calls_cut = self.sight.knows_calls(now).then(|| tally.calls());
+            self.calls_cut = self.completeness.knows_calls(now).then(|| tally.calls());
         }
         self.end_run(now, now);
-        self.sight.restarted();
+        self.completeness.restarted();
         self.calls.end_all();
         self.phones.presences().for_each(Presence::restarted);
         self.trunks.restarted(now);
@@ -236,7 +237,7 @@ impl System {
         self.trunks.merge(former.trunks);
         self.offices.merge(former.offices);
         if !self.phones.merge(former.phones, MAX_PHONES.min(self.phones.len() + room)) {
-            self.sight.lose(now);
+            self.completeness.lose(now);
         }
         self.merge_connections(former.connections, is_same_run, now);
         for (address, device) in present {

@@ -120,7 +120,7 @@ impl Tracker {
     }
 
     /// Takes in a sensor's report. An empty one shows that the sensor watches.
-    pub fn hear(&mut self, activities: Vec<Activity>, now: Timestamp) {
+    pub fn ingest(&mut self, activities: Vec<Activity>, now: Timestamp) {
         self.resume(now);
         let mut held: usize = self.systems.values().map(System::len).sum();
         let mut connections = self.connections();
@@ -133,7 +133,7 @@ impl Tracker {
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
             let before = system.connections.len();
-            system.hear(activity, (MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS), now);
+            system.ingest(activity, (MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS), now);
             held += system.len();
             let after = system.connections.len();
             connections = (connections + after).saturating_sub(before);
@@ -175,7 +175,7 @@ impl Tracker {
             self.began_at = now;
             self.systems.values_mut().for_each(|system| system.lose(last, now));
         } else if is_interrupted {
-            self.systems.values_mut().for_each(|system| system.bridge(last, now));
+            self.systems.values_mut().for_each(|system| system.bridge_gap(last, now));
         }
         self.heard_at = now;
     }
@@ -202,14 +202,14 @@ impl Tracker {
     }
 
     /// Notes traffic that the sensors cannot read.
-    pub fn note_coverage(&mut self, clues: &[Coverage], now: Timestamp) {
-        for clue in clues.iter().take(Coverage::MOST) {
-            match *clue {
+    pub fn note_coverage(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
+        for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
+            match *coverage_hint {
                 Coverage::Encrypted(port) => {
-                    self.enter(port.ip()).into_iter().for_each(|it| it.sight.encrypted(now))
+                    self.enter(port.ip()).into_iter().for_each(|it| it.completeness.encrypted(now))
                 }
                 Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
-                    self.enter(port.ip()).into_iter().for_each(|it| it.sight.unwatched(now));
+                    self.enter(port.ip()).into_iter().for_each(|it| it.completeness.unwatched(now));
                 }
                 Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {}
             }
@@ -340,18 +340,18 @@ impl Tracker {
         }
         summary.back = self.phones_back(addresses, now);
         all().for_each(|system| system.add_outcomes(&mut summary.outcomes, now));
-        if all().any(|system| system.sight.is_partial(now)) {
+        if all().any(|system| system.completeness.is_partial(now)) {
             return summary;
         }
         // An address that has never served has nothing to wait for.
         let serving = || all().filter(|system| system.served.is_some());
-        if summary.served.is_some() && serving().all(|system| system.sight.has_waited(now)) {
+        if summary.served.is_some() && serving().all(|system| system.completeness.has_waited(now)) {
             summary.phones = Some(summary.known_phones);
             live.sort_unstable();
             live.dedup();
             summary.addresses = Some(count(live.len()));
         }
-        if summary.served.is_some() && serving().all(|system| system.sight.knows_calls(now)) {
+        if summary.served.is_some() && serving().all(|system| system.completeness.knows_calls(now)) {
             summary.calls = Some(tally.calls());
         }
         summary.failed_percent = tally.failed_percent();

@@ -142,7 +142,7 @@ impl Trunks {
 
     /// Messages may have been missed, so open attempts have no known outcome, and a registration
     /// may just have been renewed.
-    pub(super) fn bridge(&mut self, now: Timestamp) {
+    pub(super) fn bridge_gap(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             (held.waits_since, held.refusal) = (None, None);
             held.until = held.until.max(now.after(held.lasts));

@@ -49,7 +49,7 @@ impl Wait {
     }
 
     /// A response may have been missed. A peer that is silent stays so.
-    pub(super) const fn bridge(&mut self) {
+    pub(super) const fn bridge_gap(&mut self) {
         self.open = None;
     }
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::cutter::{Cut, Cutter};
+use super::framer::{Framed, Framer};
 use super::order::Order;
 use super::{Direction, StreamItem, TlsEnded, Transport};
 
@@ -49,7 +49,7 @@ pub(super) struct Connection {
 #[derive(Default)]
 pub(super) struct Half {
     pub(super) order: Order,
-    pub(super) cutter: Cutter,
+    pub(super) framer: Framer,
     /// Sequence number of its SYN.
     pub(super) opened: Option<u32>,
     pub(super) is_proven: bool,
@@ -57,7 +57,7 @@ pub(super) struct Half {
 
 impl Connection {
     pub(super) fn held(&self) -> usize {
-        let of = |half: &Half| half.order.held() + half.cutter.held();
+        let of = |half: &Half| half.order.held() + half.framer.held();
         of(&self.low) + of(&self.high)
     }
 
@@ -84,7 +84,7 @@ impl Connection {
     pub(super) fn clear_buffers(&mut self) {
         for half in [&mut self.low, &mut self.high] {
             half.order.drop_early();
-            half.cutter.skip_gap();
+            half.framer.skip_gap();
         }
     }
 
@@ -95,19 +95,19 @@ impl Connection {
         loop {
             let is_proven = own.is_proven;
             let message = |bytes, transport| StreamItem::Message { bytes, is_proven, transport };
-            return Some(match own.cutter.take(own.order.is_over())? {
-                Cut::Message(bytes) => message(bytes, Transport::Tcp),
-                Cut::WebSocketMessage(bytes) => message(bytes, Transport::WebSocket),
-                Cut::NotSip(line) if is_client => StreamItem::NotSip { line, is_proven },
-                Cut::ClientHello if is_client => StreamItem::TlsClientHello { is_proven },
+            return Some(match own.framer.take(own.order.is_over())? {
+                Framed::Message(bytes) => message(bytes, Transport::Tcp),
+                Framed::WebSocketMessage(bytes) => message(bytes, Transport::WebSocket),
+                Framed::NotSip(line) if is_client => StreamItem::NotSip { line, is_proven },
+                Framed::ClientHello if is_client => StreamItem::TlsClientHello { is_proven },
                 // The client began with that protocol, so the server is not to blame.
-                Cut::NotSip(_) | Cut::ClientHello => continue,
-                Cut::UpgradeAsked => {
-                    other.cutter.expect_answer();
+                Framed::NotSip(_) | Framed::ClientHello => continue,
+                Framed::UpgradeAsked => {
+                    other.framer.expect_answer();
                     continue;
                 }
-                Cut::UpgradeRefused(status) => {
-                    other.cutter.start_over();
+                Framed::UpgradeRefused(status) => {
+                    other.framer.start_over();
                     StreamItem::UpgradeRefused { status, is_proven: other.is_proven }
                 }
             });
@@ -118,8 +118,8 @@ impl Connection {
     pub(super) fn tls_ended(&mut self, ends: &Ends) -> Option<TlsEnded> {
         let (client, server) = (self.client, self.client.other());
         let (own, other) = self.halves_mut(client);
-        let (records, is_proven) = (own.cutter.tls()?, own.is_proven);
-        let has_alert = other.cutter.tls().is_some_and(|records| records.has_fatal_alert());
+        let (records, is_proven) = (own.framer.tls()?, own.is_proven);
+        let has_alert = other.framer.tls().is_some_and(|records| records.has_fatal_alert());
         let (has_data, has_failed) = (records.has_data(), has_alert || records.has_fatal_alert());
         let is_refused_by_client = records.has_fatal_alert() && !has_alert;
         let is_reported = std::mem::replace(&mut self.is_tls_reported, true);

@@ -3,7 +3,7 @@
 //! The first version of a byte counts; a different repetition is ignored. Early segments wait,
 //! within limits. If the missing ones do not arrive, the gap is skipped.
 
-use super::cutter::Cutter;
+use super::framer::Framer;
 
 /// Maximum number of segments that wait for a missing one.
 const MAX_EARLY: usize = 32;
@@ -105,7 +105,7 @@ impl Order {
     }
 
     /// Adds the payload of a segment at its place.
-    pub(super) fn place(&mut self, sequence: u32, payload: &[u8], cutter: &mut Cutter) -> Placed {
+    pub(super) fn place(&mut self, sequence: u32, payload: &[u8], framer: &mut Framer) -> Placed {
         if payload.is_empty() {
             return Placed::InOrder;
         }
@@ -115,8 +115,8 @@ impl Order {
         if ahead == 0 || behind <= MAX_DISTANCE {
             // Skips the bytes that arrived before.
             let seen = usize::try_from(behind).unwrap_or(usize::MAX).min(payload.len());
-            cutter.append(payload.get(seen..).unwrap_or_default());
-            self.join_early(next_of(sequence, payload.len(), next), cutter);
+            framer.append(payload.get(seen..).unwrap_or_default());
+            self.join_early(next_of(sequence, payload.len(), next), framer);
             return Placed::InOrder;
         }
         let has_room = self.early.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
@@ -126,33 +126,33 @@ impl Order {
             self.early_bytes += payload.len();
             return Placed::InOrder;
         }
-        self.continue_at(sequence, payload, cutter);
+        self.continue_at(sequence, payload, framer);
         Placed::AfterGap
     }
 
     /// Continues at this number after a gap, or for another connection.
-    fn continue_at(&mut self, sequence: u32, payload: &[u8], cutter: &mut Cutter) {
-        cutter.skip_gap();
+    fn continue_at(&mut self, sequence: u32, payload: &[u8], framer: &mut Framer) {
+        framer.skip_gap();
         let is_near = self.is_near(sequence);
         if !is_near || self.early.is_empty() {
             self.drop_early();
             self.first = self.first.filter(|_| is_near).or(Some(sequence));
-            cutter.append(payload);
+            framer.append(payload);
             self.next = Some(sequence.wrapping_add(length_of(payload)));
             return;
         }
         let mut early = std::mem::take(&mut self.early);
         let (first, bytes) = early.remove(0);
-        cutter.append(&bytes);
+        framer.append(&bytes);
         early.push((sequence, payload.to_vec()));
         early.sort_by_key(|(sequence, _)| sequence.wrapping_sub(first));
         self.early_bytes = self.early_bytes + payload.len() - bytes.len();
         self.early = early;
-        self.join_early(first.wrapping_add(length_of(&bytes)), cutter);
+        self.join_early(first.wrapping_add(length_of(&bytes)), framer);
     }
 
     /// Adds the early segments that continue at `next`.
-    fn join_early(&mut self, mut next: u32, cutter: &mut Cutter) {
+    fn join_early(&mut self, mut next: u32, framer: &mut Framer) {
         while let Some((sequence, _)) = self.early.first() {
             let behind = next.wrapping_sub(*sequence);
             if MAX_DISTANCE < behind {
@@ -161,7 +161,7 @@ impl Order {
             let (sequence, bytes) = self.early.remove(0);
             self.early_bytes -= bytes.len();
             let seen = usize::try_from(behind).unwrap_or(usize::MAX).min(bytes.len());
-            cutter.append(bytes.get(seen..).unwrap_or_default());
+            framer.append(bytes.get(seen..).unwrap_or_default());
             next = next_of(sequence, bytes.len(), next);
         }
         self.next = Some(next);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::{Rule, Sanction, Scope, Standing};
 
-use crate::pjsip::{Ask, Scene, WHO, ask, dropped, line};
+use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire};
 
 /// A guess, made by its number.
@@ -49,7 +49,7 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
         }),
         ("with the response sent elsewhere", |wire, number| {
             let guess = ask("REGISTER", 7_000, 31).challenged(wire);
-            Ask { via: ";maddr=192.0.2.99", ..guess }.request(wire, 900_000 + u64::from(number));
+            RequestSpec { via: ";maddr=192.0.2.99", ..guess }.request(wire, 900_000 + u64::from(number));
         }),
         ("after a request with the same branch that is refused as bad", |wire, number| {
             let (guess, branch) = (ask("REGISTER", 7_000, 31).challenged(wire), 900_000 + u64::from(number));
@@ -59,7 +59,7 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
             }
         }),
         ("after an answer that nobody asked for", |wire, number| {
-            Ask { from: PBX, to: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, 1) }
+            RequestSpec { from: PBX, to: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, 1) }
                 .respond(wire, 7, 200);
             from_new_ports(wire, number);
         }),
@@ -115,17 +115,17 @@ fn calls_that_the_system_has_tried_are_no_guesses() {
 
 #[test]
 fn standing_that_he_gets_himself_buys_fifty() {
-    fn asked_by(wire: &mut Wire, from: SocketAddrV4, method: &'static str) -> Ask {
+    fn asked_by(wire: &mut Wire, from: SocketAddrV4, method: &'static str) -> RequestSpec {
         wire.wait(Duration::from_secs(1));
-        Ask { from, to: SocketAddrV4::new(WHO.into(), 5060), ..ask(method, 0, "trial") }
+        RequestSpec { from, to: SocketAddrV4::new(WHO.into(), 5060), ..ask(method, 0, "trial") }
     }
-    let ways: [(&str, Scene); 4] = [
+    let ways: [(&str, Scenario); 4] = [
         ("one account", |wire| ask("REGISTER", 7_000, "trial").attempt(wire, 200)),
         ("one account in five spellings", |wire| {
             for (user, host) in
                 [("trial", "a"), ("Trial", "b"), ("trial@c", "c"), ("trial ", "d"), ("tri\\al", "e")]
             {
-                Ask { host, ..ask("REGISTER", 7_000, user) }.attempt(wire, 200);
+                RequestSpec { host, ..ask("REGISTER", 7_000, user) }.attempt(wire, 200);
             }
         }),
         ("the system checks him", |wire| _ = asked_by(wire, PBX, "OPTIONS").gets(wire, 200)),
@@ -227,7 +227,7 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
     for number in 0..12 {
         let wire = &mut wire;
-        let guess = Ask { realm: "other", ..ask("REGISTER", 7_000, 31) };
+        let guess = RequestSpec { realm: "other", ..ask("REGISTER", 7_000, 31) };
         let nonce = guess.gets(wire, 401);
         let guess = guess.signed(wire, ("other", &nonce, 1));
         let own = ask("REGISTER", 7_000, "trial").challenged(wire);
@@ -256,8 +256,8 @@ fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
 fn calls_that_need_no_password_make_no_account_work() {
     let mut wire = line();
     for user in 0..8 {
-        let nonce = Ask { called: "menu".to_owned(), ..ask("INVITE", 7_000, 31) }.gets(&mut wire, 401);
-        let public = Ask { called: "menu".to_owned(), ..ask("INVITE", 7_000, format!("guest{user}")) };
+        let nonce = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, 31) }.gets(&mut wire, 401);
+        let public = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, format!("guest{user}")) };
         public.signed(&mut wire, ("pbx", &nonce, 1)).gets(&mut wire, 200);
     }
     assert_eq!(guesses(&mut wire, from_new_ports), 10);
@@ -311,7 +311,7 @@ fn a_slow_scan_is_no_monitoring() {
     let mut wire = line();
     for last in 100..112 {
         let number = wire.fresh();
-        Ask { to: SocketAddrV4::new([198, 51, 100, last].into(), 5060), ..ask("OPTIONS", 7_000, "x") }
+        RequestSpec { to: SocketAddrV4::new([198, 51, 100, last].into(), 5060), ..ask("OPTIONS", 7_000, "x") }
             .request(&mut wire, number);
         wire.idle(Duration::from_secs(2));
     }

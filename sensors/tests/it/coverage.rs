@@ -6,7 +6,7 @@ use log_format::event::PortRange;
 use log_format::time::Timestamp;
 use pcap::{Capture, Linktype};
 use sensors::hep::{Report, Transport};
-use sensors::{Coverage, Engine, Frame, LinkType, Policy, Vicinity};
+use sensors::{Coverage, Engine, Frame, LinkType, Policy, LocalNetworks};
 
 use crate::connections::{ACK, SYN, packet};
 use crate::wire::ipv4;
@@ -21,21 +21,21 @@ const RESPONSE: &[u8] = b"SIP/2.0 401 Unauthorized\r\nVia: SIP/2.0/UDP a;branch=
     From: <sip:1@a>;tag=1\r\nTo: <sip:1@a>\r\nCall-ID: 1\r\nCSeq: 1 REGISTER\r\n\r\n";
 
 fn engine() -> Engine {
-    let vicinity =
-        Vicinity { addresses: vec![MACHINE.into()], networks: vec!["198.51.100.0/24".parse().unwrap()] };
+    let local_networks =
+        LocalNetworks { addresses: vec![MACHINE.into()], networks: vec!["198.51.100.0/24".parse().unwrap()] };
     let protected = vec![std::net::IpAddr::from(GUEST).into()];
-    Engine::new(Policy { vicinity, protected, ..Policy::default() }, [7; 16])
+    Engine::new(Policy { local_networks, protected, ..Policy::default() }, [7; 16])
 }
 
-fn clues(packets: &[Vec<u8>]) -> Vec<Coverage> {
+fn coverage_hints(packets: &[Vec<u8>]) -> Vec<Coverage> {
     let mut engine = engine();
     for (bytes, number) in packets.iter().zip(1..) {
         let (at, original_length) = (Timestamp::from_seconds(1_000), u32::try_from(bytes.len()).unwrap());
         engine.frame(&Frame { at, link: LinkType::RawIp, bytes, original_length, number }, &mut Vec::new());
     }
-    let clues = engine.drain_coverage();
+    let coverage_hints = engine.drain_coverage();
     assert_eq!(engine.drain_coverage(), []);
-    clues
+    coverage_hints
 }
 
 fn udp(from: End, to: End, payload: &[u8]) -> Vec<u8> {
@@ -66,11 +66,11 @@ fn responses_from_unwatched_ports_count_if_our_system_sends_them_outside() {
             over_udp.then_some(Coverage::UnwatchedUdp(from.into())),
             over_tcp.then_some(Coverage::UnwatchedTcp(from.into())),
         ];
-        let found = clues(&[udp(from, to, RESPONSE), tcp(from, to, RESPONSE), udp(from, to, RESPONSE)]);
+        let found = coverage_hints(&[udp(from, to, RESPONSE), tcp(from, to, RESPONSE), udp(from, to, RESPONSE)]);
         assert_eq!(found, Vec::from_iter(expected.into_iter().flatten()), "{from:?} to {to:?}");
     }
     let many: Vec<_> = (10_000..11_000).map(|port| udp((MACHINE, port), (OUTSIDE, 9), RESPONSE)).collect();
-    assert_eq!(clues(&many).len(), Coverage::MOST);
+    assert_eq!(coverage_hints(&many).len(), Coverage::MOST);
 }
 
 #[test]
@@ -86,10 +86,10 @@ fn a_tls_session_counts_from_its_first_data_if_its_server_is_ours() {
         ]
     };
     let (phone, system) = ((OUTSIDE, 40_000), (MACHINE, 5061));
-    assert_eq!(clues(&session(phone, system, 2)), [Coverage::Encrypted(SocketAddr::from(system))]);
-    assert_eq!(clues(&session(phone, system, 1)), [], "the first record ends the handshake");
-    assert_eq!(clues(&session(phone, system, 2)[2..]), [], "without a handshake it may be forged");
-    assert_eq!(clues(&session((MACHINE, 40_000), (OUTSIDE, 5061), 2)), [], "a carrier");
+    assert_eq!(coverage_hints(&session(phone, system, 2)), [Coverage::Encrypted(SocketAddr::from(system))]);
+    assert_eq!(coverage_hints(&session(phone, system, 1)), [], "the first record ends the handshake");
+    assert_eq!(coverage_hints(&session(phone, system, 2)[2..]), [], "without a handshake it may be forged");
+    assert_eq!(coverage_hints(&session((MACHINE, 40_000), (OUTSIDE, 5061), 2)), [], "a carrier");
 }
 
 #[test]

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use log_format::event::{Rule, Scope};
 
-use crate::pjsip::{Ask, Scene, WHO, ask, dropped, line, serve};
+use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line, serve};
 use crate::wire::{PBX, Wire};
 
-fn phones(count: u16) -> impl Iterator<Item = Ask> {
+fn phones(count: u16) -> impl Iterator<Item = RequestSpec> {
     (0..count).map(|place| ask("REGISTER", 3_000 + place, 50 + place))
 }
 
-fn call(number: impl ToString) -> Ask {
-    Ask { called: number.to_string(), ..ask("INVITE", 5060, "+14155550123") }
+fn call(number: impl ToString) -> RequestSpec {
+    RequestSpec { called: number.to_string(), ..ask("INVITE", 5060, "+14155550123") }
 }
 
 /// Four systems with customers.
@@ -26,17 +26,17 @@ fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
 fn monitor(wire: &mut Wire, (method, status): (&'static str, u16), rounds: u32) {
     let systems = systems(wire);
     for _ in 0..rounds {
-        systems.iter().for_each(|to| _ = Ask { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status));
+        systems.iter().for_each(|to| _ = RequestSpec { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status));
         (0..120).for_each(|_| wire.idle(Duration::from_secs(1)));
     }
 }
 
-const CROWDS: [(&str, Scene); 11] = [
+const CROWDS: [(&str, Scenario); 11] = [
     ("phones answer a proxy's realm and then the registrar's", |wire| {
-        let first: Vec<Ask> =
-            phones(20).map(|phone| Ask { realm: "edge", ..phone }.challenged(wire)).collect();
-        let second: Vec<Ask> =
-            first.into_iter().map(|phone| Ask { realm: "pbx", ..phone }.challenged(wire)).collect();
+        let first: Vec<RequestSpec> =
+            phones(20).map(|phone| RequestSpec { realm: "edge", ..phone }.challenged(wire)).collect();
+        let second: Vec<RequestSpec> =
+            first.into_iter().map(|phone| RequestSpec { realm: "pbx", ..phone }.challenged(wire)).collect();
         second.iter().for_each(|phone| _ = phone.gets(wire, 200));
     }),
     ("phones bring old nonces", |wire| {
@@ -60,11 +60,11 @@ const CROWDS: [(&str, Scene); 11] = [
         });
     }),
     ("phones leave the challenge of a keepalive unanswered", |wire| {
-        phones(30).for_each(|phone| _ = Ask { method: "NOTIFY", ..phone }.gets(wire, 401));
+        phones(30).for_each(|phone| _ = RequestSpec { method: "NOTIFY", ..phone }.gets(wire, 401));
     }),
     ("credentials come by the router's other line", |wire| {
         for phone in phones(12) {
-            Ask { from: "192.0.2.9:4000".parse().unwrap(), ..phone.challenged(wire) }.gets(wire, 200);
+            RequestSpec { from: "192.0.2.9:4000".parse().unwrap(), ..phone.challenged(wire) }.gets(wire, 200);
         }
     }),
     ("a new trunk tries the forms of one number", |wire| {
@@ -74,7 +74,7 @@ const CROWDS: [(&str, Scene); 11] = [
         }
     }),
     ("a carrier calls from the address beside its registrar", |wire| {
-        Ask { from: PBX, to: "203.0.113.43:5060".parse().unwrap(), ..ask("REGISTER", 0, "trunk") }
+        RequestSpec { from: PBX, to: "203.0.113.43:5060".parse().unwrap(), ..ask("REGISTER", 0, "trunk") }
             .attempt(wire, 200);
         (0..20).for_each(|number| _ = call(5_550_100 + number).gets(wire, 404));
     }),
@@ -84,7 +84,7 @@ const CROWDS: [(&str, Scene); 11] = [
             ask("OPTIONS", 5060, "ping").gets(wire, 200);
             wire.idle(Duration::from_secs(30));
         }
-        Ask { headers: vec!["User-Agent: friendly-scanner".to_owned()], ..ask("OPTIONS", 5060, 100) }
+        RequestSpec { headers: vec!["User-Agent: friendly-scanner".to_owned()], ..ask("OPTIONS", 5060, 100) }
             .gets(wire, 200);
     }),
     ("monitoring asks four systems at once", |wire| monitor(wire, ("OPTIONS", 200), 7)),
@@ -124,7 +124,7 @@ fn a_source_that_asks_several_systems_at_once_and_never_again_was_a_scan() {
 fn a_lone_system_with_a_wrong_password_for_its_trunk_keeps_its_address() {
     let mut wire = Wire::new(sensors::Policy::default());
     for _ in 0..12 {
-        Ask { from: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, "4930901820") }
+        RequestSpec { from: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, "4930901820") }
             .attempt(&mut wire, 403);
         wire.idle(Duration::from_secs(3));
     }

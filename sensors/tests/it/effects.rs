@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use sensors::{BlockNews, Coverage, Policy, Reach};
+use sensors::{BlockChange, Coverage, Policy, Reach};
 use sip::builder::{Request, Response};
 
 use crate::connections::{ACK, SYN, packet};
@@ -38,12 +38,12 @@ fn answer(wire: &mut Wire, count: usize) {
 }
 
 fn block(wire: &mut Wire, reach: Reach) {
-    wire.engine.follow_blocks(&[BlockNews::Began(SOURCE, reach, HOUR)], wire.now);
+    wire.engine.follow_blocks(&[BlockChange::Began(SOURCE, reach, HOUR)], wire.now);
 }
 
 fn is_unprotected(wire: &mut Wire) -> bool {
     wire.idle(Duration::from_secs(4));
-    wire.engine.drain_coverage().iter().any(|clue| matches!(clue, Coverage::AnswersBlocked(_)))
+    wire.engine.drain_coverage().iter().any(|coverage_hint| matches!(coverage_hint, Coverage::AnswersBlocked(_)))
 }
 
 #[test]
@@ -88,8 +88,8 @@ fn answers_over_tcp_count_although_the_other_direction_is_hidden() {
 fn a_spared_phone_is_answered_until_it_is_no_longer_spared() {
     let mut wire = Wire::new(Policy::default());
     let all = [
-        BlockNews::Began(SOURCE, Reach::AroundPhones(SYSTEM), HOUR),
-        BlockNews::Spared(GUESSER.into(), SYSTEM),
+        BlockChange::Began(SOURCE, Reach::AroundPhones(SYSTEM), HOUR),
+        BlockChange::Spared(GUESSER.into(), SYSTEM),
     ];
     wire.engine.replace_blocks(&all, wire.now);
     answer(&mut wire, 100);
@@ -114,7 +114,7 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
         }
         // A convergence does not make the block new, so two answers are enough by now.
         wire.idle(Duration::from_secs(30));
-        wire.engine.replace_blocks(&[BlockNews::Began(SOURCE, Reach::Signalling, HOUR)], wire.now);
+        wire.engine.replace_blocks(&[BlockChange::Began(SOURCE, Reach::Signalling, HOUR)], wire.now);
         answer(&mut wire, 2);
         assert!(is_unprotected(&mut wire), "{method}");
     }
@@ -123,7 +123,7 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
 #[test]
 fn a_release_or_an_allowance_of_which_the_sensor_learns_late_voids_the_proof() {
     let changes: [fn(&mut Wire); 3] = [
-        |wire| wire.engine.follow_blocks(&[BlockNews::Ended(SOURCE, Reach::Sip)], wire.now),
+        |wire| wire.engine.follow_blocks(&[BlockChange::Ended(SOURCE, Reach::Sip)], wire.now),
         |wire| wire.engine.replace_blocks(&[], wire.now),
         |wire| wire.engine.set_policy(Policy { allowlist: vec![SOURCE.into()], ..Policy::default() }),
     ];
@@ -155,7 +155,7 @@ fn reports_are_proof_once_the_system_has_had_time_to_read_what_had_arrived() {
     block(&mut wire, Reach::AroundPhones(SYSTEM));
     assert!(!guess(&mut wire));
     assert!(guess(&mut wire));
-    wire.engine.follow_blocks(&[BlockNews::Ended(SOURCE, Reach::AroundPhones(SYSTEM))], wire.now);
+    wire.engine.follow_blocks(&[BlockChange::Ended(SOURCE, Reach::AroundPhones(SYSTEM))], wire.now);
     assert!(!guess(&mut wire), "a soft block leaves the port of TLS open");
 }
 

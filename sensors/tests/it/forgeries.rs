@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use log_format::event::{Sanction, Scope};
 
-use crate::pjsip::{Ask, ask, dropped, line};
+use crate::pjsip::{RequestSpec, ask, dropped, line};
 use crate::wire::Wire;
 
 /// Forged traffic, made by the number of its turn.
 type Forgery = fn(&mut Wire, u64);
 
-fn call(iteration: u64) -> Ask {
-    Ask { called: format!("{}0044207946{iteration:04}", iteration % 9), ..ask("INVITE", 5060, "visitor") }
+fn call(iteration: u64) -> RequestSpec {
+    RequestSpec { called: format!("{}0044207946{iteration:04}", iteration % 9), ..ask("INVITE", 5060, "visitor") }
 }
 
 /// A refused call whose ACK has this tag.
@@ -35,9 +35,9 @@ const FORGERIES: [(&str, Forgery); 5] = [
         let plain = ask("REGISTER", 5060, 31);
         let nonce = plain.gets(wire, 401);
         let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\"")];
-        Ask { from: "192.0.2.1:6000".parse().unwrap(), ..plain.clone() }.gets(wire, 401);
+        RequestSpec { from: "192.0.2.1:6000".parse().unwrap(), ..plain.clone() }.gets(wire, 401);
         let diverted =
-            Ask { via: ";maddr=192.0.2.99", ..plain.clone() }.text("SIP/2.0 401 No", 1, ("", &challenge));
+            RequestSpec { via: ";maddr=192.0.2.99", ..plain.clone() }.text("SIP/2.0 401 No", 1, ("", &challenge));
         wire.send(plain.to, "192.0.2.99:5060".parse().unwrap(), &diverted);
         plain.signed(wire, ("pbx", &nonce, 1)).gets(wire, 401);
     }),

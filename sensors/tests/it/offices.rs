@@ -6,16 +6,16 @@ use std::time::Duration;
 use log_format::event::{NoteKind, Sanction, Scope, Text};
 use sensors::service::Registered;
 
-use crate::pjsip::{Ask, WHO, ask, dropped, line, serve};
+use crate::pjsip::{RequestSpec, WHO, ask, dropped, line, serve};
 use crate::wire::{PBX, Wire};
 
 const SIZES: [u16; 5] = [1, 8, 9, 50, 500];
 const OTHER: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(198, 51, 100, 11), 5060);
 
 /// What happens in an office of so many phones.
-type Scene = fn(&mut Wire, u16);
+type Scenario = fn(&mut Wire, u16);
 
-fn phone(method: &'static str, place: u16) -> Ask {
+fn phone(method: &'static str, place: u16) -> RequestSpec {
     ask(method, 3_000 + place, 100 + place)
 }
 
@@ -36,7 +36,7 @@ fn repeat(wire: &mut Wire, (times, seconds): (u16, u64), happen: impl Fn(&mut Wi
 }
 
 fn guess(wire: &mut Wire, to: SocketAddrV4, guesses: u16) {
-    (0..guesses).for_each(|iteration| Ask { to, ..ask("REGISTER", 10_000 + iteration, 31) }.attempt(wire, 401));
+    (0..guesses).for_each(|iteration| RequestSpec { to, ..ask("REGISTER", 10_000 + iteration, 31) }.attempt(wire, 401));
 }
 
 /// The phones that some verdict drops at their system.
@@ -54,10 +54,10 @@ fn cut_off(wire: &Wire, size: u16) -> Vec<u16> {
     (0..size).filter(|place| hits(phone("", *place).from.into())).collect()
 }
 
-const SCENES: [(&str, Scene); 11] = [
+const SCENES: [(&str, Scenario); 11] = [
     ("calls and lamps are refused after the right password", |wire, size| {
         for (place, method) in (0..size).flat_map(|place| [(place, "INVITE"), (place, "SUBSCRIBE")]) {
-            let refused = |key: u16| Ask { called: format!("7{key}"), ..phone(method, place) };
+            let refused = |key: u16| RequestSpec { called: format!("7{key}"), ..phone(method, place) };
             (0..12).for_each(|key| refused(key).attempt(wire, [403, 403, 503, 603][usize::from(place % 4)]));
         }
     }),
@@ -75,14 +75,14 @@ const SCENES: [(&str, Scene); 11] = [
         repeat(wire, (40, 30), |wire, _| {
             (0..size).for_each(|place| {
                 phone("REGISTER", place).attempt(wire, 401);
-                Ask { from: "192.0.2.1:6000".parse().unwrap(), ..ask("REGISTER", 0, 1) }.attempt(wire, 200);
+                RequestSpec { from: "192.0.2.1:6000".parse().unwrap(), ..ask("REGISTER", 0, 1) }.attempt(wire, 200);
             });
         });
     }),
     ("the system refuses everybody, and the phones try again at once", |wire, size| {
         repeat(wire, (30, 1), |wire, _| {
             for last in 1..=5 {
-                Ask { from: SocketAddrV4::new([192, 0, 2, last].into(), 6_000), ..ask("REGISTER", 0, last) }
+                RequestSpec { from: SocketAddrV4::new([192, 0, 2, last].into(), 6_000), ..ask("REGISTER", 0, last) }
                     .attempt(wire, 401);
             }
             (0..size).for_each(|place| phone("REGISTER", place).attempt(wire, 401));
@@ -102,7 +102,7 @@ const SCENES: [(&str, Scene); 11] = [
         assert_eq!(wire.verdicts, []);
     }),
     ("a phone's own port guesses at another system", |wire, _| {
-        (0..100).for_each(|_| Ask { to: OTHER, ..ask("REGISTER", 3_000, 31) }.attempt(wire, 401));
+        (0..100).for_each(|_| RequestSpec { to: OTHER, ..ask("REGISTER", 3_000, 31) }.attempt(wire, 401));
     }),
     ("others guess at another system", |wire, _| guess(wire, OTHER, 100)),
     ("others guess at this system beside dead lines at a phone", |wire, _| {
@@ -113,15 +113,15 @@ const SCENES: [(&str, Scene); 11] = [
     }),
     ("a scanner's name is forged for the office at another system", |wire, _| {
         let headers = vec!["User-Agent: friendly-scanner".to_owned()];
-        Ask { headers, to: OTHER, ..ask("OPTIONS", 3_000, 100) }.gets(wire, 200);
+        RequestSpec { headers, to: OTHER, ..ask("OPTIONS", 3_000, 100) }.gets(wire, 200);
     }),
 ];
 
 #[test]
 fn no_working_phone_is_cut_off() {
-    for ((name, scene), size) in SCENES.into_iter().flat_map(|scene| SIZES.map(|size| (scene, size))) {
+    for ((name, scenario), size) in SCENES.into_iter().flat_map(|scenario| SIZES.map(|size| (scenario, size))) {
         let mut wire = office(size);
-        scene(&mut wire, size);
+        scenario(&mut wire, size);
         wire.idle(Duration::from_secs(10));
         assert_eq!(cut_off(&wire, size), [0_u16; 0], "{size} phones: {name}");
         let summed =
@@ -247,7 +247,7 @@ fn a_late_answer_and_a_drop_of_ours_turn_no_dead_line_into_a_guesser() {
 fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_ports_are_closed() {
     let mut before = office(9);
     let standings = before.engine.drain_standing(before.now);
-    let phones = Vec::from_iter((0..9).map(|place| phone("", place)).map(|Ask { from, user, .. }| {
+    let phones = Vec::from_iter((0..9).map(|place| phone("", place)).map(|RequestSpec { from, user, .. }| {
         Registered { system: (*PBX.ip()).into(), address: from.into(), account: Text::new(user.as_bytes()) }
     }));
     for (phones, expected) in [(&phones[..], Some(Scope::AroundPhones)), (&[], None)] {

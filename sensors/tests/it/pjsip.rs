@@ -13,11 +13,11 @@ use crate::wire::{PBX, Wire};
 pub(crate) const WHO: [u8; 4] = [203, 0, 113, 44];
 
 /// Something that happens on a line.
-pub(crate) type Scene = fn(&mut Wire);
+pub(crate) type Scenario = fn(&mut Wire);
 
 /// A request, to be changed field by field.
 #[derive(Clone)]
-pub(crate) struct Ask {
+pub(crate) struct RequestSpec {
     pub(crate) from: SocketAddrV4,
     pub(crate) to: SocketAddrV4,
     pub(crate) method: &'static str,
@@ -42,18 +42,18 @@ pub(crate) fn line() -> Wire {
 pub(crate) fn serve(wire: &mut Wire, system: SocketAddrV4) {
     for last in 1..=5 {
         let from = SocketAddrV4::new([192, 0, 2, last].into(), 6_000);
-        Ask { from, to: system, ..ask("REGISTER", 0, last) }.attempt(wire, 200);
+        RequestSpec { from, to: system, ..ask("REGISTER", 0, last) }.attempt(wire, 200);
     }
 }
 
 /// A request from a port of [`WHO`] about its own user.
-pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Ask {
+pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> RequestSpec {
     let (from, user) = (SocketAddrV4::new(WHO.into(), port), user.to_string());
     let (called, headers) = (String::new(), Vec::new());
-    Ask { from, to: PBX, method, user, called, host: "pbx.example.net", via: "", realm: "pbx", headers }
+    RequestSpec { from, to: PBX, method, user, called, host: "pbx.example.net", via: "", realm: "pbx", headers }
 }
 
-impl Ask {
+impl RequestSpec {
     /// The same with credentials.
     pub(crate) fn signed(mut self, wire: &mut Wire, (realm, nonce, count): (&str, &str, u32)) -> Self {
         let (user, response) = (&self.user, wire.fresh());

@@ -8,7 +8,7 @@ use log_format::event::{Rule, Sanction, Scope};
 use sensors::Policy;
 
 use crate::connections::{ACK, SYN, packet};
-use crate::pjsip::{Ask, WHO, ask, dropped, line};
+use crate::pjsip::{RequestSpec, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire, ipv4};
 
 const RESET: u8 = 0x04;
@@ -87,7 +87,7 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
         let mut wire = line();
         for network in 0..20 {
             let from = SocketAddrV4::new([10, network, 0, 7].into(), 5060);
-            Ask { from, ..ask("REGISTER", 0, 700 + u16::from(network)) }.attempt(&mut wire, 401);
+            RequestSpec { from, ..ask("REGISTER", 0, 700 + u16::from(network)) }.attempt(&mut wire, 401);
         }
         wire
     };
@@ -132,7 +132,7 @@ fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_one
     assert_eq!(dropped(&wire), [(Scope::Address, Sanction::SoftBlock)], "he has stopped short");
 }
 
-fn with_old_nonce(wire: &mut Wire, place: u16) -> Ask {
+fn with_old_nonce(wire: &mut Wire, place: u16) -> RequestSpec {
     ask("REGISTER", 3_000 + place, 100 + place).signed(wire, ("pbx", &format!("old{place}"), 7))
 }
 
@@ -157,7 +157,7 @@ fn an_office_may_bring_its_old_nonces_at_once() {
     let mut wire = line();
     for place in 0..200 {
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + place);
-        Ask { from, ..ask("REGISTER", 0, 100 + place) }.attempt(&mut wire, 200);
+        RequestSpec { from, ..ask("REGISTER", 0, 100 + place) }.attempt(&mut wire, 200);
     }
     renew_at_once(&mut wire, 200);
     assert_spared(&mut wire, "the office has a new address");
@@ -187,7 +187,7 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
     let guesses = |is_borrowed: bool| {
         let mut wire = Wire::new(Policy::default());
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
-        let borrowed = Ask { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
+        let borrowed = RequestSpec { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
         turns_until_drop(&mut wire, |wire, iteration| {
             ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, ("pbx", nonce, 1)).gets(wire, 401);
@@ -199,7 +199,7 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
 
 /// A phone's connection, with the next sequence number of each side.
 struct Connection {
-    register: Ask,
+    register: RequestSpec,
     sent: u32,
     received: u32,
 }
@@ -230,7 +230,7 @@ impl Connection {
     fn attempt(&mut self, wire: &mut Wire, status: u16) {
         let nonce = format!("nonce-{}", wire.fresh());
         let length = "Content-Length: 0".to_owned();
-        let plain = Ask { headers: vec![length.clone()], ..self.register.clone() };
+        let plain = RequestSpec { headers: vec![length.clone()], ..self.register.clone() };
         let signed = plain.clone().signed(wire, ("pbx", &nonce, 1));
         let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""), length];
         for (request, status) in [(plain, 401), (signed, status)] {
@@ -335,7 +335,7 @@ fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     let calls = |accounts: u16, millis| {
         turns_until_drop(&mut line(), |wire, iteration| {
             let called = format!("0900123{iteration:04}");
-            Ask { called, ..ask("INVITE", 7_000, 31 + iteration % accounts) }.attempt(wire, 403);
+            RequestSpec { called, ..ask("INVITE", 7_000, 31 + iteration % accounts) }.attempt(wire, 403);
             wire.idle(Duration::from_millis(millis));
         })
     };
@@ -343,8 +343,8 @@ fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     assert_eq!([calls(1, 300), calls(2, 2_000)], [10, 10], "guessers");
 }
 
-fn call(caller: &str, called: String) -> Ask {
-    Ask { called, ..ask("INVITE", 5060, caller) }
+fn call(caller: &str, called: String) -> RequestSpec {
+    RequestSpec { called, ..ask("INVITE", 5060, caller) }
 }
 
 #[test]
@@ -375,7 +375,7 @@ fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
         for last in (0..rounds).flat_map(|_| 100..100 + servers) {
             let number = wire.fresh();
             let to = SocketAddrV4::new([198, 51, 100, last].into(), 5060);
-            Ask { to, ..ask("REGISTER", 7_000, 31) }.request(&mut wire, number);
+            RequestSpec { to, ..ask("REGISTER", 7_000, 31) }.request(&mut wire, number);
             wire.idle(Duration::from_secs(8));
         }
         wire.idle(Duration::from_secs(600));
@@ -408,8 +408,8 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
     assert!(0 < calls(false));
 }
 
-fn calling_itself(agent: &str, request: Ask) -> Ask {
-    Ask { headers: vec![format!("User-Agent: {agent}")], ..request }
+fn calling_itself(agent: &str, request: RequestSpec) -> RequestSpec {
+    RequestSpec { headers: vec![format!("User-Agent: {agent}")], ..request }
 }
 
 #[test]

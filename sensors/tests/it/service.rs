@@ -355,7 +355,7 @@ proptest! {
             }
             let activities = host.wire.engine.drain_activity();
             for _ in 0..=u8::from(has_twin) {
-                host.tracker.hear(activities.clone(), host.wire.now);
+                host.tracker.ingest(activities.clone(), host.wire.now);
             }
             let (summary, now) = (host.summary(), host.wire.now);
             let registered = phones.values().filter(|until| now < **until).count();

@@ -2,7 +2,7 @@
 //! with it.
 
 mod at_systems;
-mod block_news;
+mod block_change;
 pub(crate) mod commands;
 pub(crate) mod conntrack;
 pub(crate) mod counters;

@@ -533,7 +533,7 @@ impl Startup<'_> {
             surroundings: self.config.surroundings.clone(),
             servers: Servers::default(),
             passes: Default::default(),
-            vicinity: Default::default(),
+            local_networks: Default::default(),
             guests: Default::default(),
         });
         self.start_task(StatusReporter {

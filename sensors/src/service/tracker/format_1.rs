@@ -17,7 +17,7 @@ use crate::service::activity::{Grant, TrunkStep};
 use crate::service::calls::CallsOfFormat1;
 use crate::service::ids::{self, Id};
 use crate::service::phones::Phones;
-use crate::service::sight::SightOfFormat1;
+use crate::service::completeness::CompletenessOfFormat1;
 use crate::service::trunks::Trunks;
 
 const FORMAT: &[u8] = b"phones 1";
@@ -38,7 +38,8 @@ struct SavedTracker {
 #[derive(Deserialize)]
 struct SavedSystem {
     owner: Option<VpsId>,
-    sight: SightOfFormat1,
+    #[serde(rename = "sight")]
+    completeness: CompletenessOfFormat1,
     phones: Vec<SavedPhone>,
     calls: CallsOfFormat1,
     trunks: Vec<SavedTrunk>,
@@ -78,7 +79,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Tracker> {
     }
     let SavedTracker { systems, named, began_at, heard_at, .. } = decode_state(state).ok()?;
     let system = |saved: SavedSystem| System {
-        sight: saved.sight.into(),
+        completeness: saved.completeness.into(),
         phones: phones(saved.phones, heard_at),
         calls: saved.calls.into(),
         trunks: trunks(saved.trunks, heard_at),

@@ -58,8 +58,8 @@ impl Tracker {
                 former.restarted(now);
             }
             if now.since(heard_at) <= MAX_GAP {
-                former.bridge(heard_at, now);
-                own.sight.continue_from(&former.sight);
+                former.bridge_gap(heard_at, now);
+                own.completeness.continue_from(&former.completeness);
             } else {
                 former.lose(heard_at, now);
             }

@@ -18,7 +18,7 @@ pub(super) fn register(host: &mut Host, account: &str, status: u16) {
     host.answer(&sent, status, &[("Expires", "600")]);
 }
 
-fn repeat_in_vain(host: &mut Host, sent: &Sent) -> Outcome<Vec<CarrierFailure>> {
+fn repeat_unanswered(host: &mut Host, sent: &Sent) -> Outcome<Vec<CarrierFailure>> {
     host.after(2);
     host.repeat(sent);
     host.outcomes(8).carriers
@@ -81,11 +81,11 @@ fn a_carrier_that_had_answered_checks_is_silent_after_ten_seconds_and_two_packet
     let mut host = Host::with_twin();
     host.register_trunk(&[200]);
     let ignored = host.ask((PBX, CARRIER), "OPTIONS", &[]);
-    assert_eq!(repeat_in_vain(&mut host, &ignored), Unknown);
+    assert_eq!(repeat_unanswered(&mut host, &ignored), Unknown);
     host.answer(&ignored, 404, &[]);
     let sent = host.ask((PBX, CARRIER), "OPTIONS", &[]);
     assert_eq!(host.outcomes(30).carriers, Works);
-    assert_eq!(repeat_in_vain(&mut host, &sent), fails(Silent));
+    assert_eq!(repeat_unanswered(&mut host, &sent), fails(Silent));
     host.restart_palisade(600);
     assert_eq!(host.outcomes(60).carriers, fails(Silent));
     host.answer(&sent, 200, &[]);
@@ -98,9 +98,9 @@ fn a_call_without_any_response_fails_while_one_that_is_tried_does_not() {
     host.dial_out(1, 200);
     let tried = host.reach(CARRIER, ("INVITE", 2), &[]);
     host.answer(&tried, 100, &[]);
-    assert_eq!(repeat_in_vain(&mut host, &tried), Works);
+    assert_eq!(repeat_unanswered(&mut host, &tried), Works);
     let lost = host.reach(CARRIER, ("INVITE", 3), &[]);
-    assert_eq!(repeat_in_vain(&mut host, &lost), fails(Silent));
+    assert_eq!(repeat_unanswered(&mut host, &lost), fails(Silent));
     assert_eq!(host.summary().failed_percent, Some(50));
     host.dial_out(4, 486);
     assert_eq!(host.outcomes(0).carriers, Works);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::ids::VpsId;
 use log_format::outcomes::{Outcomes, Part};
 use sensors::service::{Arrival, Server, Summary, Tracker, TrunkState};
-use sensors::{Policy, Vicinity};
+use sensors::{Policy, LocalNetworks};
 use sip::builder::{Request, Response};
 
 use crate::connections::{ACK, SYN, packet};
@@ -45,9 +45,9 @@ pub(super) fn contact(number: u16) -> String {
 impl Host {
     /// The server has just been created.
     pub(super) fn new() -> Self {
-        let vicinity =
-            Vicinity { addresses: SYSTEM.to_vec(), networks: vec!["198.51.100.0/24".parse().unwrap()] };
-        let wire = Wire::new(Policy { followed: vec![SYSTEM[0].into()], vicinity, ..Policy::default() });
+        let local_networks =
+            LocalNetworks { addresses: SYSTEM.to_vec(), networks: vec!["198.51.100.0/24".parse().unwrap()] };
+        let wire = Wire::new(Policy { followed: vec![SYSTEM[0].into()], local_networks, ..Policy::default() });
         let mut host = Self {
             tracker: Tracker::new(wire.now),
             wire,
@@ -73,9 +73,9 @@ impl Host {
     pub(super) fn summary(&mut self) -> Summary {
         let activities = self.wire.engine.drain_activity();
         if self.has_twin {
-            self.tracker.hear(activities.clone(), self.wire.now);
+            self.tracker.ingest(activities.clone(), self.wire.now);
         }
-        self.tracker.hear(activities, self.wire.now);
+        self.tracker.ingest(activities, self.wire.now);
         self.tracker.note_coverage(&self.wire.engine.drain_coverage(), self.wire.now);
         self.tracker.summary(&SYSTEM, self.wire.now)
     }
@@ -312,7 +312,7 @@ impl Host {
     }
 
     /// The system sends OPTIONS to these phones twice in vain, and twelve seconds pass.
-    pub(super) fn check_in_vain(&mut self, phones: &[Device]) -> Summary {
+    pub(super) fn check_unanswered(&mut self, phones: &[Device]) -> Summary {
         let ask = |phone: &Device| self.reach(phone.at, ("OPTIONS", phone.user.into()), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
         self.after(2);

@@ -9,7 +9,7 @@ use sensors::service::{Arrival, Summary};
 use super::carriers::{fails, register};
 use super::host::{Host, SYSTEM, office};
 use super::offices::gone;
-use super::system::ask_in_vain;
+use super::system::ask_unanswered;
 use crate::wire::PBX;
 
 /// A host at whose server every part fails.
@@ -30,7 +30,7 @@ fn troubled() -> (Host, Outcomes) {
         trunks: fails(Refuses(403)),
         offices: gone(1, 3),
     };
-    assert_eq!(ask_in_vain(&mut host, &phones, |_| {}), outcomes);
+    assert_eq!(ask_unanswered(&mut host, &phones, |_| {}), outcomes);
     (host, outcomes)
 }
 
@@ -87,7 +87,7 @@ fn the_outage_of_a_move_is_blamed_on_no_office_and_no_carrier() {
         let mut next = host.moved(gap);
         for _ in 0..2 {
             next.repeat(&check);
-            next.check_in_vain(&phones);
+            next.check_unanswered(&phones);
         }
         let Summary { outcomes, calls, .. } = next.after(120);
         assert_eq!(
@@ -105,7 +105,7 @@ fn an_office_that_goes_after_a_move_is_missed() {
     host.check(&phones);
     let mut next = host.moved(15);
     next.after(30);
-    assert_eq!(next.check_in_vain(&phones).outcomes.offices, gone(1, 3));
+    assert_eq!(next.check_unanswered(&phones).outcomes.offices, gone(1, 3));
 }
 
 #[test]

@@ -28,11 +28,11 @@ fn host() -> Host {
 fn an_office_that_no_longer_answers_is_gone_until_one_of_its_phones_is_back() {
     let (mut host, phones) = (host(), office::<3>(1));
     host.sign_on(&phones, 3_600);
-    assert_eq!(host.check_in_vain(&phones).unreachable, 0, "they have never answered");
+    assert_eq!(host.check_unanswered(&phones).unreachable, 0, "they have never answered");
     host.check(&phones);
-    let summary = host.check_in_vain(&phones[1..]);
+    let summary = host.check_unanswered(&phones[1..]);
     assert_eq!((summary.unreachable, summary.outcomes.offices), (2, Works));
-    let summary = host.check_in_vain(&phones);
+    let summary = host.check_unanswered(&phones);
     assert_eq!((summary.phones, summary.unreachable, summary.outcomes.offices), (Some(4), 3, gone(1, 3)));
     let listed = host.tracker.phones(&SYSTEM, host.wire.now);
     assert_eq!(listed.iter().filter(|phone| phone.is_unreachable).count(), 3);
@@ -147,9 +147,9 @@ fn a_dismissed_office_is_missed_again_only_after_it_was_back() {
     for _ in 0..2 {
         host.sign_on(&phones, 600);
         host.check(&phones);
-        assert_eq!(host.check_in_vain(&phones).outcomes.offices, gone(1, 3));
+        assert_eq!(host.check_unanswered(&phones).outcomes.offices, gone(1, 3));
         host.dismiss(Part::Offices);
-        assert_eq!(host.check_in_vain(&phones).outcomes.offices, Works);
+        assert_eq!(host.check_unanswered(&phones).outcomes.offices, Works);
     }
     assert_eq!(host.outcomes(3_600).offices, Works);
 }

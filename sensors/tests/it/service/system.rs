@@ -16,7 +16,7 @@ fn unknown_source(number: u16) -> SocketAddrV4 {
 }
 
 /// These phones ask three times in vain, while something else happens.
-pub(super) fn ask_in_vain(host: &mut Host, phones: &[Device], meanwhile: impl Fn(&mut Host)) -> Outcomes {
+pub(super) fn ask_unanswered(host: &mut Host, phones: &[Device], meanwhile: impl Fn(&mut Host)) -> Outcomes {
     host.after(1);
     for _ in 0..3 {
         meanwhile(host);
@@ -31,11 +31,11 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
     let (mut host, [phone]) = (Host::with_twin(), office(1));
     host.sign_on(&[phone], 600);
     let others = [Device { user: 7, ..phone }, Device { at: unknown_source(1), ..phone }];
-    assert_eq!(ask_in_vain(&mut host, &others, |_| {}).responses, Works);
+    assert_eq!(ask_unanswered(&mut host, &others, |_| {}).responses, Works);
     host.knock(phone, 600, &[]);
     assert_eq!(host.outcomes(120).responses, Works);
     let asks_itself = |host: &mut Host| drop(host.reach(phone.at, ("OPTIONS", 100), &[]));
-    assert_eq!(ask_in_vain(&mut host, &[phone], asks_itself).responses, Fails(()));
+    assert_eq!(ask_unanswered(&mut host, &[phone], asks_itself).responses, Fails(()));
     host.dial((unknown_source(1), 1), 1, 401);
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);
@@ -48,8 +48,8 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
 fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
     let (mut host, [dropped], [served]) = (Host::new(), office(1), office(2));
     host.sign_on(&[dropped, served], 600);
-    assert_eq!(ask_in_vain(&mut host, &[dropped], |_| {}).responses, Fails(()));
-    assert_eq!(ask_in_vain(&mut host, &[dropped], |host| host.sign_on(&[served], 600)).responses, Fails(()));
+    assert_eq!(ask_unanswered(&mut host, &[dropped], |_| {}).responses, Fails(()));
+    assert_eq!(ask_unanswered(&mut host, &[dropped], |host| host.sign_on(&[served], 600)).responses, Fails(()));
     host.sign_on(&[served], 600);
     assert_eq!(host.outcomes(300).responses, Fails(()));
     host.sign_on(&[dropped], 600);
@@ -60,7 +60,7 @@ fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
 fn an_outage_of_all_ends_though_a_laptop_that_had_asked_is_shut() {
     let (mut host, [desk], [laptop]) = (Host::new(), office(1), office(2));
     host.sign_on(&[desk, laptop], 600);
-    assert_eq!(ask_in_vain(&mut host, &[desk, laptop], |_| {}).responses, Fails(()));
+    assert_eq!(ask_unanswered(&mut host, &[desk, laptop], |_| {}).responses, Fails(()));
     host.sign_on(&[desk], 600);
     assert_eq!(host.outcomes(0).responses, Works);
 }
@@ -80,7 +80,7 @@ fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
     flood(&mut host);
     let outcomes = host.outcomes(1);
     assert_eq!((outcomes.responses, outcomes.registrations, outcomes.calls), (Works, Works, Unknown));
-    assert_eq!(ask_in_vain(&mut host, &[phone], flood).responses, Fails(()));
+    assert_eq!(ask_unanswered(&mut host, &[phone], flood).responses, Fails(()));
     flood(&mut host);
     host.turn_down(&[phone; 3], 503);
     assert_eq!(host.outcomes(0).registrations, Fails(503));
@@ -226,7 +226,7 @@ fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
         host.after(1);
         host.turn_down(&phones, 503);
         (1..=5).for_each(|callee| drop(host.dial((phones[0].at, 100), callee, 500)));
-        ask_in_vain(host, &phones, |_| {});
+        ask_unanswered(host, &phones, |_| {});
     };
     let fails_after = |host: &mut Host, at| {
         for part in [Part::Responses, Part::Registrations, Part::Calls] {

@@ -61,7 +61,7 @@ impl SipReportTask {
             server.profile.addresses().map(|own| own.address).collect()
         };
         if datagram.is_empty() {
-            self.sensors.clues().note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
+            self.sensors.coverage_hints().note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
         } else {
             self.sensors.guest_reports.offer(&GuestReport { addresses, datagram: datagram.to_vec() });
         }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use actuators::firewall::Change;
 use log_format::time::Timestamp;
-use sensors::{BlockNews, Engine};
+use sensors::{BlockChange, Engine};
 use serde::{Deserialize, Serialize};
 
 /// Updates in the queue of one sensor.
@@ -42,9 +42,9 @@ pub(crate) enum BlockUpdate {
     /// The kernel drops exactly these, each until its time.
     All(Arc<BTreeMap<IpAddr, Timestamp>>),
     /// These blocks of any kind have changed, whose effect the sensors check.
-    Checked(Arc<[BlockNews]>),
+    Checked(Arc<[BlockChange]>),
     /// The sensors check exactly these.
-    AllChecked(Arc<[BlockNews]>),
+    AllChecked(Arc<[BlockChange]>),
     /// The kernel drops nothing, or its state is unknown.
     Nothing,
 }

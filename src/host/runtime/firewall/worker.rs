@@ -19,10 +19,10 @@ use node::Input;
 use projections::feeds::Dropped;
 use projections::host_status::FirewallMode;
 use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan};
-use sensors::{BlockNews, Networks};
+use sensors::{BlockChange, Networks};
 
 use super::at_systems::BlocksAtSystems;
-use super::block_news;
+use super::block_change;
 use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken, ProvisionalAtSystem};
 use super::conntrack;
 use super::counters::{Counters, note_drift};
@@ -361,7 +361,7 @@ impl FirewallWorker {
             self.ask_for_plan();
         }
         self.fast_path_paused_until =
-            self.fast_path_paused_until.max(now + lasts.min(BlockNews::PROOF_LASTS));
+            self.fast_path_paused_until.max(now + lasts.min(BlockChange::PROOF_LASTS));
     }
 
     /// Follows a change of the plan, and returns the kernel's changes for it.
@@ -477,7 +477,7 @@ impl FirewallWorker {
                     taken = Taken::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
-                    let news = block_news::of_changes(&dropped);
+                    let news = block_change::of_changes(&dropped);
                     if !news.is_empty() && matches!(firewall.mode(), Enforcement::Enforcing { .. }) {
                         self.block_feed.send(&BlockUpdate::Checked(news.into()));
                     }
@@ -579,7 +579,7 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         }
-        self.block_feed.send(&BlockUpdate::AllChecked(block_news::of_all(&desired, now).into()));
+        self.block_feed.send(&BlockUpdate::AllChecked(block_change::of_all(&desired, now).into()));
         let dropped = desired.provisional.into_iter().chain(desired.blocked);
         self.block_feed.send(&BlockUpdate::All(Arc::new(dropped.collect())));
         Ok(())

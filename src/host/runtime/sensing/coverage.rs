@@ -7,10 +7,10 @@ use std::time::Duration;
 use log_format::event::PortRange;
 use log_format::time::Timestamp;
 use projections::host_status::ReportsStatus;
-use sensors::{BlockNews, Coverage, Policy};
+use sensors::{BlockChange, Coverage, Policy};
 
 /// Maximum number of clues held. A new one replaces the oldest.
-const MAX_CLUES: usize = 2_048;
+const MAX_COVERAGE_HINTS: usize = 2_048;
 /// Maximum number of systems that a warning names.
 const MAX_NAMED: usize = 5;
 /// How long TLS data counts. Phones register at least once an hour.
@@ -32,7 +32,7 @@ struct Held {
 
 /// The recent clues of all sensors of this host.
 #[derive(Default)]
-pub(crate) struct Clues {
+pub(crate) struct CoverageHints {
     held: BTreeMap<Coverage, Held>,
     /// The addresses of virtual servers that report to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
@@ -42,12 +42,12 @@ pub(crate) struct Clues {
     last_report: Option<Timestamp>,
 }
 
-impl Clues {
-    pub(crate) fn note(&mut self, clues: &[Coverage], now: Timestamp) {
-        self.held.retain(|clue, held| is_recent(*clue, *held, now));
-        for clue in clues.iter().take(Coverage::MOST) {
-            self.held.entry(*clue).or_insert(Held { first: now, last: now }).last = now;
-            if MAX_CLUES < self.held.len()
+impl CoverageHints {
+    pub(crate) fn note(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
+        self.held.retain(|coverage_hint, held| is_recent(*coverage_hint, *held, now));
+        for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
+            self.held.entry(*coverage_hint).or_insert(Held { first: now, last: now }).last = now;
+            if MAX_COVERAGE_HINTS < self.held.len()
                 && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, held)| held.last)
             {
                 self.held.remove(&oldest);
@@ -90,7 +90,7 @@ impl Clues {
 
     /// The reports that arrived at this address.
     pub(crate) fn reports(&self, listen: SocketAddr, now: Timestamp) -> ReportsStatus {
-        let system = |(clue, _)| if let Coverage::Reported(system) = clue { Some(system) } else { None };
+        let system = |(coverage_hint, _)| if let Coverage::Reported(system) = coverage_hint { Some(system) } else { None };
         let systems = self.recent(now).filter_map(system).take(ReportsStatus::MAX_SYSTEMS).collect();
         ReportsStatus { listen, received: self.reports, last_at: self.last_report, systems }
     }
@@ -99,7 +99,7 @@ impl Clues {
     pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<(String, String)> {
         let patience = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
         let port =
-            |(clue, held)| if let Coverage::Encrypted(port) = clue { Some((port, held)) } else { None };
+            |(coverage_hint, held)| if let Coverage::Encrypted(port) = coverage_hint { Some((port, held)) } else { None };
         let ports: Vec<(SocketAddr, Held)> = self.recent(now).filter_map(port).collect();
         let reported: BTreeSet<IpAddr> = reports.iter().flat_map(|host| &host.systems).copied().collect();
         // A system behind address translation, or bound to 0.0.0.0, does not report the address
@@ -128,7 +128,7 @@ impl Clues {
     /// The warning about systems that answer blocked sources, and its remedy.
     pub(crate) fn blocks_warning(&self, now: Timestamp) -> Option<(String, String)> {
         let system =
-            |(clue, _)| if let Coverage::AnswersBlocked(system) = clue { Some(system) } else { None };
+            |(coverage_hint, _)| if let Coverage::AnswersBlocked(system) = coverage_hint { Some(system) } else { None };
         let systems = named(self.recent(now).filter_map(system).map(|system| system.to_string()).collect())?;
         let remedy = "Put the device on which its packets arrive into firewall.devices, and restart the host. \
                       A host on a mirror port cannot drop them, so keep the system's own protection on";
@@ -142,7 +142,7 @@ impl Clues {
     pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
         let has = |ranges: &[PortRange], port| ranges.iter().any(|it| (it.first..=it.last).contains(&port));
         let tcp = [&policy.sip_tcp_ports[..], &policy.websocket_ports, &policy.tls_ports].concat();
-        let unwatched = self.recent(now).filter_map(|(clue, _)| match clue {
+        let unwatched = self.recent(now).filter_map(|(coverage_hint, _)| match coverage_hint {
             Coverage::UnwatchedUdp(system) => Some(system),
             Coverage::UnwatchedTcp(system) => Some(system).filter(|_| !has(&tcp, system.port())),
             Coverage::Encrypted(_) | Coverage::Reported(_) | Coverage::AnswersBlocked(_) => None,
@@ -160,8 +160,8 @@ impl Clues {
     }
 
     fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, Held)> {
-        let all = self.held.iter().map(|(clue, held)| (*clue, *held));
-        all.filter(move |(clue, held)| is_recent(*clue, *held, now))
+        let all = self.held.iter().map(|(coverage_hint, held)| (*coverage_hint, *held));
+        all.filter(move |(coverage_hint, held)| is_recent(*coverage_hint, *held, now))
     }
 }
 
@@ -180,10 +180,10 @@ pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> Str
     )
 }
 
-fn is_recent(clue: Coverage, held: Held, now: Timestamp) -> bool {
-    let lasts = match clue {
+fn is_recent(coverage_hint: Coverage, held: Held, now: Timestamp) -> bool {
+    let lasts = match coverage_hint {
         Coverage::Encrypted(_) => ENCRYPTED_LASTS,
-        Coverage::AnswersBlocked(_) => BlockNews::PROOF_LASTS,
+        Coverage::AnswersBlocked(_) => BlockChange::PROOF_LASTS,
         Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => LASTS,
     };
     now.since(held.last) < lasts
@@ -217,92 +217,92 @@ mod tests {
     }
 
     fn reports_about(systems: &[&str]) -> ReportsStatus {
-        let mut clues = Clues::default();
+        let mut coverage_hints = CoverageHints::default();
         let systems: Vec<_> = systems.iter().map(|it| Coverage::Reported(it.parse().unwrap())).collect();
-        clues.note(&systems, at(0));
-        clues.reports(socket("10.0.0.2:9060"), at(0))
+        coverage_hints.note(&systems, at(0));
+        coverage_hints.reports(socket("10.0.0.2:9060"), at(0))
     }
 
     #[test]
     fn tls_is_named_until_its_system_reports_or_its_sessions_end() {
-        let mut clues = Clues::default();
-        clues.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
-        let (warning, remedy) = clues.tls_warning(&[], at(0)).unwrap();
+        let mut coverage_hints = CoverageHints::default();
+        coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
+        let (warning, remedy) = coverage_hints.tls_warning(&[], at(0)).unwrap();
         assert!(warning.contains("at 192.0.2.1:5061:") && remedy.contains("Set sensor.hep"), "{warning}");
-        assert_eq!(clues.tls_warning(&[], at(3_600)), None);
+        assert_eq!(coverage_hints.tls_warning(&[], at(3_600)), None);
 
         let other = reports_about(&["192.0.2.2"]);
-        assert_eq!(clues.tls_warning(&[&other], at(9)), None, "the report may be on its way");
-        assert!(clues.tls_warning(&[&other], at(10)).unwrap().1.contains("to 10.0.0.2:9060"));
+        assert_eq!(coverage_hints.tls_warning(&[&other], at(9)), None, "the report may be on its way");
+        assert!(coverage_hints.tls_warning(&[&other], at(10)).unwrap().1.contains("to 10.0.0.2:9060"));
         for address in ["192.0.2.1", "0.0.0.0", "172.17.0.2"] {
-            assert_eq!(clues.tls_warning(&[&other, &reports_about(&[address])], at(10)), None, "{address}");
+            assert_eq!(coverage_hints.tls_warning(&[&other, &reports_about(&[address])], at(10)), None, "{address}");
         }
         // This private address is a system of its own.
-        clues.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
-        let warning = clues.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap().0;
+        coverage_hints.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
+        let warning = coverage_hints.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap().0;
         assert!(warning.contains("at 192.0.2.1:5061:"), "{warning}");
     }
 
     #[test]
     fn tls_of_a_virtual_server_that_reports_is_not_named() {
-        let mut clues = Clues::default();
+        let mut coverage_hints = CoverageHints::default();
         let ports = ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
-        clues.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
-        clues.note(&ports, at(0));
-        assert!(clues.tls_warning(&[], at(0)).unwrap().0.contains("at 192.0.2.2:5061:"));
-        clues.note(&ports, at(7_200));
-        assert!(clues.tls_warning(&[], at(7_200)).unwrap().0.contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
+        coverage_hints.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
+        coverage_hints.note(&ports, at(0));
+        assert!(coverage_hints.tls_warning(&[], at(0)).unwrap().0.contains("at 192.0.2.2:5061:"));
+        coverage_hints.note(&ports, at(7_200));
+        assert!(coverage_hints.tls_warning(&[], at(7_200)).unwrap().0.contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
     }
 
     #[test]
     fn a_port_is_named_until_it_is_watched_or_silent() {
-        let (mut clues, mut policy) = (Clues::default(), Policy::default());
+        let (mut coverage_hints, mut policy) = (CoverageHints::default(), Policy::default());
         let system = socket("192.0.2.1:5160");
-        clues.note(&[Coverage::UnwatchedUdp(system), Coverage::UnwatchedTcp(system)], at(0));
-        let warning = clues.ports_warning(&policy, at(7_199)).unwrap();
+        coverage_hints.note(&[Coverage::UnwatchedUdp(system), Coverage::UnwatchedTcp(system)], at(0));
+        let warning = coverage_hints.ports_warning(&policy, at(7_199)).unwrap();
         assert!(
             warning.contains("at 192.0.2.1:5160:") && warning.contains("sip_ports 5060,5160`"),
             "{warning}"
         );
-        assert_eq!(clues.ports_warning(&policy, at(7_200)), None);
+        assert_eq!(coverage_hints.ports_warning(&policy, at(7_200)), None);
         policy.sip_ports.push(PortRange { first: 5100, last: 5199 });
-        assert_eq!(clues.ports_warning(&policy, at(1)), None);
+        assert_eq!(coverage_hints.ports_warning(&policy, at(1)), None);
     }
 
     #[test]
     fn a_system_that_answers_blocked_sources_is_named_for_an_hour() {
-        let mut clues = Clues::default();
-        clues.note(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
-        assert_eq!(clues.blocks_warning(at(0)), None);
-        clues.note(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
-        assert!(clues.blocks_warning(at(3_599)).unwrap().0.contains("no effect at 192.0.2.1:5060:"));
-        assert_eq!(clues.blocks_warning(at(3_600)), None);
+        let mut coverage_hints = CoverageHints::default();
+        coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
+        assert_eq!(coverage_hints.blocks_warning(at(0)), None);
+        coverage_hints.note(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
+        assert!(coverage_hints.blocks_warning(at(3_599)).unwrap().0.contains("no effect at 192.0.2.1:5060:"));
+        assert_eq!(coverage_hints.blocks_warning(at(3_600)), None);
     }
 
     #[test]
-    fn clues_and_warnings_are_bounded() {
-        let mut clues = Clues::default();
+    fn coverage_hints_and_warnings_are_bounded() {
+        let mut coverage_hints = CoverageHints::default();
         for port in 10_000..12_100 {
-            clues.note(&[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())], at(u64::from(port)));
+            coverage_hints.note(&[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())], at(u64::from(port)));
         }
-        let warning = clues.ports_warning(&Policy::default(), at(12_100)).unwrap();
+        let warning = coverage_hints.ports_warning(&Policy::default(), at(12_100)).unwrap();
         assert!(warning.contains("at 192.0.2.1:10052,") && warning.contains("and 2043 more:"), "{warning}");
     }
 
     #[test]
     fn reports_that_never_came_or_stopped_bring_a_warning() {
-        let mut clues = Clues::default();
-        let warning = |clues: &Clues, seconds| {
-            let reports = clues.reports(socket("10.0.0.2:9060"), at(seconds));
+        let mut coverage_hints = CoverageHints::default();
+        let warning = |coverage_hints: &CoverageHints, seconds| {
+            let reports = coverage_hints.reports(socket("10.0.0.2:9060"), at(seconds));
             silence_warning(&reports, Duration::from_secs(seconds), at(seconds))
         };
-        clues.count_reports(0, at(1));
-        assert_eq!(warning(&clues, 299), None);
-        assert!(warning(&clues, 300).unwrap().contains("on 10.0.0.2:9060 since the host started"));
-        clues.count_reports(3, at(400));
-        clues.note(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
-        assert_eq!(warning(&clues, 7_599), None);
-        assert!(warning(&clues, 7_600).unwrap().contains("for over 2 hours"));
-        assert!(clues.reports(socket("10.0.0.2:9060"), at(7_600)).systems.is_empty());
+        coverage_hints.count_reports(0, at(1));
+        assert_eq!(warning(&coverage_hints, 299), None);
+        assert!(warning(&coverage_hints, 300).unwrap().contains("on 10.0.0.2:9060 since the host started"));
+        coverage_hints.count_reports(3, at(400));
+        coverage_hints.note(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
+        assert_eq!(warning(&coverage_hints, 7_599), None);
+        assert!(warning(&coverage_hints, 7_600).unwrap().contains("for over 2 hours"));
+        assert!(coverage_hints.reports(socket("10.0.0.2:9060"), at(7_600)).systems.is_empty());
     }
 }

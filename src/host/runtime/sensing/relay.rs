@@ -184,7 +184,7 @@ impl Relay {
         loop {
             let next = self.tools.host.clocks.now().monotonic + START_EVERY;
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
-            self.tools.shared.clues().note_filter(self.number, Ok(()));
+            self.tools.shared.coverage_hints().note_filter(self.number, Ok(()));
             if self.is_stopped() {
                 self.tools.host.state.measures.set_tables(&self.name(), Default::default());
                 return self.tools.shared.set_systems(&self.name(), Vec::new());
@@ -317,7 +317,7 @@ impl Relay {
             Report::Signals(signals) => shared.calls.offer(signals),
             Report::Service(activities) => {
                 lock(&self.together.exchange).tell_phones(self.number, &activities);
-                shared.service.tracker().hear(activities, now);
+                shared.service.tracker().ingest(activities, now);
             }
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
             Report::Panicked { count, message: panic } => {
@@ -337,7 +337,7 @@ impl Relay {
                 );
             }
             Report::Filter(set) => {
-                if let (true, Err(error)) = (shared.clues().note_filter(self.number, set.clone()), set) {
+                if let (true, Err(error)) = (shared.coverage_hints().note_filter(self.number, set.clone()), set) {
                     tracing::error!(device, error, "the sensor has a problem");
                 }
             }

@@ -16,7 +16,7 @@ use sensors::service::{Arrival, Connection, Phone, Summary};
 use sensors::{Coverage, Policy};
 
 use super::calls::CallRecords;
-use super::coverage::Clues;
+use super::coverage::CoverageHints;
 use super::gaps::Gaps;
 use super::guest_reports::GuestReportQueues;
 use super::service::ServiceState;
@@ -32,7 +32,7 @@ pub(crate) struct SensorState {
     counted: Mutex<SensorStatus>,
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
-    clues: Mutex<Clues>,
+    coverage_hints: Mutex<CoverageHints>,
     /// The reports of virtual servers that are on their way to the sensors.
     pub(crate) guest_reports: GuestReportQueues,
     /// The phones, calls and trunks of telephone systems.
@@ -50,7 +50,7 @@ impl SensorState {
             stop: AtomicBool::new(false),
             counted: Mutex::default(),
             systems: Mutex::new(BTreeMap::new()),
-            clues: Mutex::default(),
+            coverage_hints: Mutex::default(),
             guest_reports: GuestReportQueues::default(),
             service: Arc::default(),
             calls: CallRecords::default(),
@@ -88,16 +88,16 @@ impl SensorState {
     }
 
     /// What the sensors have noticed about traffic that is not protected.
-    pub(crate) fn clues(&self) -> MutexGuard<'_, Clues> {
-        lock(&self.clues)
+    pub(crate) fn coverage_hints(&self) -> MutexGuard<'_, CoverageHints> {
+        lock(&self.coverage_hints)
     }
 
-    pub(super) fn note_coverage(&self, clues: &[Coverage], reports: u64, now: Timestamp) {
-        let mut held = self.clues();
-        held.note(clues, now);
+    pub(super) fn note_coverage(&self, coverage_hints: &[Coverage], reports: u64, now: Timestamp) {
+        let mut held = self.coverage_hints();
+        held.note(coverage_hints, now);
         held.count_reports(reports, now);
-        let is_gap = |clue: &&Coverage| !matches!(clue, Coverage::Encrypted(system) if held.is_reporting_server(system.ip(), now));
-        let gaps = Vec::from_iter(clues.iter().filter(is_gap).copied());
+        let is_gap = |coverage_hint: &&Coverage| !matches!(coverage_hint, Coverage::Encrypted(system) if held.is_reporting_server(system.ip(), now));
+        let gaps = Vec::from_iter(coverage_hints.iter().filter(is_gap).copied());
         drop(held);
         self.service.tracker().note_coverage(&gaps, now);
     }

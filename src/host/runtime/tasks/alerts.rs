@@ -102,15 +102,15 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let others =
             cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());
         let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
-        let clues = self.sensors.clues();
-        let own = listen.map(|listen| clues.reports(listen, now.wall));
+        let coverage_hints = self.sensors.coverage_hints();
+        let own = listen.map(|listen| coverage_hints.reports(listen, now.wall));
         let all: Vec<_> = own.iter().chain(others).collect();
         [
-            (AlertKind::Unprotected, clues.blocks_warning(now.wall)),
-            (AlertKind::Tls, clues.tls_warning(&all, now.wall)),
+            (AlertKind::Unprotected, coverage_hints.blocks_warning(now.wall)),
+            (AlertKind::Tls, coverage_hints.tls_warning(&all, now.wall)),
             (
                 AlertKind::Ports,
-                clues.filter_warning().or_else(|| clues.ports_warning(&policy, now.wall).map(without_remedy)),
+                coverage_hints.filter_warning().or_else(|| coverage_hints.ports_warning(&policy, now.wall).map(without_remedy)),
             ),
             (
                 AlertKind::NoReports,

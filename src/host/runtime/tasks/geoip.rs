@@ -18,7 +18,7 @@ use log_format::event::SharedFile;
 use log_format::time::Timestamp;
 use projections::decide::Refusal;
 use projections::host_status::GeoStatus;
-use sensors::{MAX_COUNTRIES_BYTES, Unfit};
+use sensors::{MAX_COUNTRIES_BYTES, Unsuitable};
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -220,9 +220,9 @@ fn examine(
     let current = geo.now().database;
     match new.countries.examine(current.as_ref().map(|current| &current.countries), now) {
         Ok(()) => {}
-        Err(Unfit::Changed { .. }) if doubts == OnDoubt::Accept => {}
-        Err(held @ Unfit::Changed { .. }) => return Err(refusal("countries_change", None, held.to_string())),
-        Err(unfit @ (Unfit::FewCountries { .. } | Unfit::FromFuture { .. } | Unfit::Older { .. })) => {
+        Err(Unsuitable::Changed { .. }) if doubts == OnDoubt::Accept => {}
+        Err(held @ Unsuitable::Changed { .. }) => return Err(refusal("countries_change", None, held.to_string())),
+        Err(unfit @ (Unsuitable::FewCountries { .. } | Unsuitable::FromFuture { .. } | Unsuitable::Older { .. })) => {
             return Err(wrong(unfit.to_string()));
         }
     }

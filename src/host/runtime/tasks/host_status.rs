@@ -67,7 +67,7 @@ impl StatusReporter {
             enforced: self.firewall.enforced(),
             firewall: host_status::FirewallStatus { mode, reason, provisional },
             sensor: self.sensors.status(self.source.clone()),
-            reports: self.reports.map(|listen| self.sensors.clues().reports(listen, now)),
+            reports: self.reports.map(|listen| self.sensors.coverage_hints().reports(listen, now)),
             drop_delay: shared.measures.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
             disk: self.space.state(),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use actuators::firewall;
 use config::Surroundings;
 use ipnet::IpNet;
-use sensors::{Policy, Vicinity};
+use sensors::{Policy, LocalNetworks};
 
 use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
@@ -19,7 +19,7 @@ use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
-const VICINITY_EVERY: Duration = Duration::from_secs(30);
+const LOCAL_NETWORKS_EVERY: Duration = Duration::from_secs(30);
 /// How often the lists of partitions are read for entries that have ended, and for new names.
 const PASSES_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of the machine's addresses that the sensors know; they search the list.
@@ -41,7 +41,7 @@ pub(crate) struct SensorPolicy {
     /// What partitions let through, with the state's revision and the period from which that is.
     pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
     /// Where this machine is, and when that is read again.
-    pub(crate) vicinity: (Vicinity, Duration),
+    pub(crate) local_networks: (LocalNetworks, Duration),
     /// The MAC addresses of its guests, and when they are read again.
     pub(crate) guests: (Vec<[u8; 6]>, Duration),
 }
@@ -55,17 +55,17 @@ impl SensorPolicy {
         self.guests.0.clone()
     }
 
-    fn vicinity(&mut self) -> Vicinity {
+    fn local_networks(&mut self) -> LocalNetworks {
         let now = self.host.clocks.now().monotonic;
-        if self.vicinity.1 <= now
+        if self.local_networks.1 <= now
             && let Ok(devices) = firewall::devices()
         {
             let addresses =
                 devices.into_iter().flat_map(|device| device.addresses).take(MAX_ADDRESSES).collect();
             let networks = connected().into_iter().collect();
-            self.vicinity = (Vicinity { addresses, networks }, now + VICINITY_EVERY);
+            self.local_networks = (LocalNetworks { addresses, networks }, now + LOCAL_NETWORKS_EVERY);
         }
-        self.vicinity.0.clone()
+        self.local_networks.0.clone()
     }
 }
 
@@ -92,7 +92,7 @@ impl BackgroundTask for SensorPolicy {
             views.settings.current().clone()
         };
         let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
-        let policy = Policy { vicinity: self.vicinity(), partitions: self.passes.0.clone(), ..policy };
+        let policy = Policy { local_networks: self.local_networks(), partitions: self.passes.0.clone(), ..policy };
         let ((known_sources, no_partners), protected) = (self.known_sources.known(), self.protected.clone());
         let guests = self.guests();
         let allowlist = {

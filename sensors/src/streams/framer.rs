@@ -31,7 +31,7 @@ pub(super) enum Service {
 
 /// A part of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Cut {
+pub(super) enum Framed {
     Message(Vec<u8>),
     WebSocketMessage(Vec<u8>),
     NotSip(Vec<u8>),
@@ -44,7 +44,7 @@ pub(super) enum Cut {
 
 /// The bytes of one direction.
 #[derive(Default)]
-pub(super) struct Cutter {
+pub(super) struct Framer {
     service: Service,
     /// The stream was captured from its first byte on.
     is_from_start: bool,
@@ -81,10 +81,10 @@ enum Reading {
 enum Progress {
     Wait,
     Again,
-    Cut(Cut),
+    Framed(Framed),
 }
 
-impl Cutter {
+impl Framer {
     pub(super) fn new(service: Service, is_from_start: bool) -> Self {
         Self { service, is_from_start, ..Self::default() }
     }
@@ -140,7 +140,7 @@ impl Cutter {
     }
 
     /// The next part of the stream. `is_over` says that no more bytes follow.
-    pub(super) fn take(&mut self, is_over: bool) -> Option<Cut> {
+    pub(super) fn take(&mut self, is_over: bool) -> Option<Framed> {
         loop {
             let looked = match &self.reading {
                 Reading::Start => self.read_start(is_over),
@@ -150,7 +150,7 @@ impl Cutter {
             match looked {
                 Progress::Wait => return None,
                 Progress::Again => {}
-                Progress::Cut(cut) => return Some(cut),
+                Progress::Framed(cut) => return Some(cut),
             }
         }
     }
@@ -171,7 +171,7 @@ impl Cutter {
     }
 
     /// Reads frames and records, and skips ignored bytes.
-    fn follow(&mut self) -> Option<Cut> {
+    fn follow(&mut self) -> Option<Framed> {
         let mut rest = self.buffer.get(self.read..).unwrap_or_default();
         let mut step = None;
         match &mut self.reading {
@@ -187,7 +187,7 @@ impl Cutter {
             self.trim();
         }
         match step? {
-            Step::Message(message) => Some(Cut::WebSocketMessage(message)),
+            Step::Message(message) => Some(Framed::WebSocketMessage(message)),
             Step::Closed | Step::Malformed => {
                 self.reading = Reading::Ignored;
                 None
@@ -213,7 +213,7 @@ impl Cutter {
             Beginning::Unknown if !is_over => Progress::Wait,
             Beginning::ClientHello => {
                 self.reading = Reading::Tls(Records::default());
-                Progress::Cut(Cut::ClientHello)
+                Progress::Framed(Framed::ClientHello)
             }
             Beginning::Server => {
                 self.reading = Reading::Tls(Records::default());
@@ -256,7 +256,7 @@ impl Cutter {
         }
         (self.reading, self.is_aligned) = (Reading::Sip, false);
         line.truncate(MAX_REPORTED);
-        if self.is_from_start { Progress::Cut(Cut::NotSip(line)) } else { Progress::Again }
+        if self.is_from_start { Progress::Framed(Framed::NotSip(line)) } else { Progress::Again }
     }
 
     fn read_head(&mut self, is_over: bool) -> Progress {
@@ -272,7 +272,7 @@ impl Cutter {
             return match websocket::request(head) {
                 websocket::Request::Sip => {
                     self.read_frames_behind(end);
-                    Progress::Cut(Cut::UpgradeAsked)
+                    Progress::Framed(Framed::UpgradeAsked)
                 }
                 websocket::Request::Other => self.reject_head(),
             };
@@ -290,7 +290,7 @@ impl Cutter {
             return Progress::Again;
         }
         (self.reading, self.is_asked) = (Reading::Ignored, false);
-        Progress::Cut(Cut::UpgradeRefused(response.status))
+        Progress::Framed(Framed::UpgradeRefused(response.status))
     }
 
     fn read_frames_behind(&mut self, end: usize) {
@@ -307,7 +307,7 @@ impl Cutter {
     }
 
     /// The first message, if it is complete.
-    fn take_message(&mut self) -> Option<Cut> {
+    fn take_message(&mut self) -> Option<Framed> {
         let length = loop {
             if !self.is_aligned && !self.align() {
                 return None;
@@ -322,7 +322,7 @@ impl Cutter {
         let message = self.rest().get(..length)?.to_vec();
         self.read += length;
         (self.length, self.scanned) = (None, 0);
-        Some(Cut::Message(message))
+        Some(Framed::Message(message))
     }
 
     /// Finds the start of a message and drops the bytes before it.

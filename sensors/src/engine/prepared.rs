@@ -31,7 +31,7 @@ impl Origin {
 }
 
 /// The policy, with its lists prepared for lookups.
-pub(super) struct Setting {
+pub(super) struct PreparedPolicy {
     pub(super) policy: Policy,
     /// SIP over UDP.
     pub(super) sip: Ports,
@@ -57,7 +57,7 @@ pub(super) struct Setting {
     allowlist: Vec<IpNet>,
 }
 
-impl Setting {
+impl PreparedPolicy {
     pub(super) fn new(mut policy: Policy) -> Self {
         policy.forwarded.sort_unstable();
         let mut never: Vec<IpAddr> = policy.never.iter().map(|address| address.to_canonical()).collect();

@@ -9,17 +9,17 @@ use serde::{Deserialize, Serialize};
 use super::ids::Id;
 
 /// The most entries of one system. Further ones are not remembered.
-const MAX_HABITS: usize = 4_096;
+const MAX_INTERMITTENT: usize = 4_096;
 /// How long one is remembered after its last absence: longer than a holiday.
 const HABIT_LASTS: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Phones, by address of record and user agent; and the addresses of record whose phones have left.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub(super) struct Habits(BTreeMap<Id, Timestamp>);
+pub(super) struct IntermittentPhones(BTreeMap<Id, Timestamp>);
 
-impl Habits {
+impl IntermittentPhones {
     pub(super) fn note(&mut self, device: Id, now: Timestamp) {
-        if self.0.len() < MAX_HABITS || self.has(device) {
+        if self.0.len() < MAX_INTERMITTENT || self.has(device) {
             self.0.insert(device, now);
         }
     }

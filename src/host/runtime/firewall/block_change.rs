@@ -7,7 +7,7 @@ use actuators::firewall::{Change, Desired};
 use ipnet::IpNet;
 use log_format::time::Timestamp;
 use projections::plan::firewall::AtSystem;
-use sensors::{BlockNews, Reach};
+use sensors::{BlockChange, Reach};
 
 /// What has no end in the kernel is checked for so long. Each convergence tells of it again.
 const UNTIL_TOLD_AGAIN: Duration = Duration::from_secs(600);
@@ -15,36 +15,36 @@ const UNTIL_TOLD_AGAIN: Duration = Duration::from_secs(600);
 const SITE: u8 = 64;
 
 /// What these changes mean for the sensors.
-pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockNews> {
+pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
     let mut news = Vec::new();
     for change in changes {
         match *change {
             Change::Block { address, lasts } | Change::Provisional { address, lasts } => {
-                news.push(BlockNews::Began(address, Reach::Signalling, lasts));
+                news.push(BlockChange::Began(address, Reach::Signalling, lasts));
             }
-            Change::SoftBlock { address, lasts } => news.push(BlockNews::Began(address, Reach::Sip, lasts)),
+            Change::SoftBlock { address, lasts } => news.push(BlockChange::Began(address, Reach::Sip, lasts)),
             Change::Unblock { address } => {
-                news.extend([Reach::Signalling, Reach::Sip].map(|reach| BlockNews::Ended(address, reach)));
+                news.extend([Reach::Signalling, Reach::Sip].map(|reach| BlockChange::Ended(address, reach)));
             }
             Change::BlockPort { address, port, lasts } => {
-                news.push(BlockNews::Began(address, Reach::Port(port), lasts));
+                news.push(BlockChange::Began(address, Reach::Port(port), lasts));
             }
-            Change::UnblockPorts { address } => news.push(BlockNews::PortsEnded(address)),
+            Change::UnblockPorts { address } => news.push(BlockChange::PortsEnded(address)),
             Change::BlockAtSystem { at, lasts } => {
-                news.push(BlockNews::Began(at.source, reach_of(at), lasts))
+                news.push(BlockChange::Began(at.source, reach_of(at), lasts))
             }
-            Change::UnblockAtSystem(at) => news.push(BlockNews::Ended(at.source, reach_of(at))),
-            Change::Spare { phone, system, .. } => news.push(BlockNews::Spared(phone, system)),
-            Change::EndSparing { phone, system } => news.push(BlockNews::NotSpared(phone, system)),
+            Change::UnblockAtSystem(at) => news.push(BlockChange::Ended(at.source, reach_of(at))),
+            Change::Spare { phone, system, .. } => news.push(BlockChange::Spared(phone, system)),
+            Change::EndSparing { phone, system } => news.push(BlockChange::NotSpared(phone, system)),
             Change::Deny(network) => news.extend(single(&network).map(|source| began(source, Reach::Denied))),
             Change::Undeny(network) => {
-                news.extend(single(&network).map(|source| BlockNews::Ended(source, Reach::Denied)))
+                news.extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied)))
             }
             Change::BlockNet(network) => {
                 news.extend(site(&network).map(|source| began(source, Reach::Network)))
             }
             Change::UnblockNet(network) => {
-                news.extend(site(&network).map(|source| BlockNews::Ended(source, Reach::Network)))
+                news.extend(site(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
             }
             Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {}
             Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => {}
@@ -56,8 +56,8 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockNews> {
 
 /// All that the kernel holds after a convergence. If the sensors have no room for all, denied
 /// addresses are left out first.
-pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockNews> {
-    let timed = |source, reach, until: &Timestamp| BlockNews::Began(source, reach, until.since(now));
+pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
+    let timed = |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));
     let mut blocks = Vec::new();
     let whole = desired.provisional.iter().chain(&desired.blocked);
     blocks.extend(whole.map(|(source, until)| timed(*source, Reach::Signalling, until)));
@@ -68,10 +68,10 @@ pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockNews> {
     blocks.extend(desired.soft_blocked.iter().map(|(source, until)| timed(*source, Reach::Sip, until)));
     blocks.extend(desired.blocked_nets.iter().filter_map(site).map(|source| began(source, Reach::Network)));
     let denied = desired.denied.iter().filter_map(single).filter(|source| !desired.spared.contains(source));
-    blocks.extend(denied.map(|source| began(source, Reach::Denied)).take(BlockNews::MOST));
-    blocks.truncate(BlockNews::MOST);
+    blocks.extend(denied.map(|source| began(source, Reach::Denied)).take(BlockChange::MOST));
+    blocks.truncate(BlockChange::MOST);
     for (at, held) in &desired.at_systems {
-        blocks.extend(held.phones.iter().map(|phone| BlockNews::Spared(*phone, at.system)));
+        blocks.extend(held.phones.iter().map(|phone| BlockChange::Spared(*phone, at.system)));
     }
     blocks
 }
@@ -93,6 +93,6 @@ fn site(network: &IpNet) -> Option<IpAddr> {
     (network.prefix_len() == SITE).then(|| network.network())
 }
 
-const fn began(source: IpAddr, reach: Reach) -> BlockNews {
-    BlockNews::Began(source, reach, UNTIL_TOLD_AGAIN)
+const fn began(source: IpAddr, reach: Reach) -> BlockChange {
+    BlockChange::Began(source, reach, UNTIL_TOLD_AGAIN)
 }

@@ -7,15 +7,15 @@ use log_format::time::Timestamp;
 use sip::{Message, Uri};
 
 use super::numbers::is_number;
-use super::{Followed, Passage, Reader, is_relayed};
-use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sent, Sign, Target};
+use super::{Followed, MessageInTransit, Reader, is_relayed};
+use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sent, Indicator, Target};
 use crate::service::bindings::{self, Request};
 use crate::service::ids;
 use crate::service::incoming::Response;
 
 /// The most signs between two reports: of one system, and of all.
-pub(in crate::service) const MAX_SIGNS: usize = 4_096;
-const MAX_SIGNS_IN_ALL: usize = 16_384;
+pub(in crate::service) const MAX_INDICATORS: usize = 4_096;
+const MAX_INDICATORS_IN_ALL: usize = 16_384;
 /// The most addresses in a report that have asked or got a response: of one system, and of all.
 pub(in crate::service) const MAX_PEERS: usize = 2_048;
 const MAX_PEERS_IN_ALL: usize = 16_384;
@@ -23,7 +23,7 @@ const MAX_PEERS_IN_ALL: usize = 16_384;
 const MAX_UNKNOWN_SOURCES: usize = 16;
 const MAX_UNKNOWN_SOURCES_IN_ALL: usize = 4_096;
 /// The most senders of unanswered requests at one address.
-pub(in crate::service) const MAX_ASKERS: usize = 16;
+pub(in crate::service) const MAX_REQUESTERS: usize = 16;
 /// The most connections in a report: of one system, and of all. Segments without data, which
 /// anybody can provoke, get only half of the places.
 pub(in crate::service) const MAX_SEGMENTS: usize = 4_096;
@@ -56,15 +56,15 @@ impl Reader {
     }
 
     /// Notes the sender of a request, unless its address has had a response.
-    pub(super) fn note_asker(&mut self, passage: &Passage<'_, '_>, has_standing: impl Fn() -> bool) {
-        if let Some(Peer { askers, has_response: false }) =
-            self.peer(passage.to.ip(), passage.from.ip(), has_standing)
-            && askers.len() < MAX_ASKERS
+    pub(super) fn note_requester(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: impl Fn() -> bool) {
+        if let Some(Peer { requesters, has_response: false }) =
+            self.peer(transit.to.ip(), transit.from.ip(), has_standing)
+            && requesters.len() < MAX_REQUESTERS
         {
-            let user = passage.message.from().map(|from| from.user()).unwrap_or_default();
-            let asker = (passage.from.port(), ids::user(user));
-            if !askers.contains(&asker) {
-                askers.push(asker);
+            let user = transit.message.from().map(|from| from.user()).unwrap_or_default();
+            let requester = (transit.from.port(), ids::user(user));
+            if !requesters.contains(&requester) {
+                requesters.push(requester);
             }
         }
     }
@@ -72,36 +72,36 @@ impl Reader {
     /// The system has answered a REGISTER with 300 or more.
     pub(super) fn note_not_registered(
         &mut self,
-        passage: &Passage<'_, '_>,
+        transit: &MessageInTransit<'_, '_>,
         (request, status): (&Request, u16),
         has_standing: impl Fn() -> bool,
     ) {
-        let message = passage.message;
+        let message = transit.message;
         let is_refusal = match status {
             401 | 407 => request.has_credentials && !is_stale(message),
             _ => 400 <= status && status != 423,
         };
         if is_refusal {
-            self.note_sign(passage.from.ip(), has_standing(), || {
+            self.note_indicator(transit.from.ip(), has_standing(), || {
                 let (id, record) = (ids::transaction(message), ids::record(message.to()?.parts()));
-                Some(Sign::NotRegistered { id, record, source: request.source.ip(), status })
+                Some(Indicator::NotRegistered { id, record, source: request.source.ip(), status })
             });
         }
     }
 
     /// The system has responded to an INVITE that opens a call.
-    pub(super) fn note_called(&mut self, passage: &Passage<'_, '_>, status: u16, has_standing: bool) {
-        let (message, system) = (passage.message, passage.from.ip());
+    pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, has_standing: bool) {
+        let (message, system) = (transit.message, transit.from.ip());
         let lacks_callee = Response::of(status) == Response::NoCallee;
         let is_to_other_number =
             lacks_callee && message.to().is_some_and(|to| self.numbers.is_other(system, to.user()));
-        self.note_sign(system, has_standing, || {
+        self.note_indicator(system, has_standing, || {
             let (from, to) = (message.from()?, message.to()?.parts());
-            Some(Sign::Called(Attempt {
+            Some(Indicator::Called(Attempt {
                 id: ids::transaction(message),
                 call: ids::call(message),
                 cseq: message.cseq()?.number,
-                source: passage.to,
+                source: transit.to,
                 caller: ids::user(from.user()),
                 callee: ids::user(to.user),
                 record: ids::record(to),
@@ -113,18 +113,18 @@ impl Reader {
     }
 
     /// An INVITE with credentials opens a call to a system.
-    pub(super) fn note_credentials(&mut self, passage: &Passage<'_, '_>, has_standing: bool) {
-        self.note_sign(passage.to.ip(), has_standing, || {
-            Some(Sign::Authenticates {
-                call: ids::call(passage.message),
-                cseq: passage.message.cseq()?.number,
+    pub(super) fn note_credentials(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: bool) {
+        self.note_indicator(transit.to.ip(), has_standing, || {
+            Some(Indicator::Authenticates {
+                call: ids::call(transit.message),
+                cseq: transit.message.cseq()?.number,
             })
         });
     }
 
     /// The system has sent a request outside a dialog, or repeats it.
-    pub(super) fn note_probe(&mut self, passage: &Passage<'_, '_>, method: &[u8], uri: &[u8]) {
-        let (message, system, uri) = (passage.message, passage.from.ip(), Uri::read(uri));
+    pub(super) fn note_probe(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
+        let (message, system, uri) = (transit.message, transit.from.ip(), Uri::read(uri));
         let purpose = match (method, is_relayed(message)) {
             (b"INVITE", is_relayed) => Purpose::Call { is_relayed },
             (b"OPTIONS", false) => Purpose::Check,
@@ -135,7 +135,7 @@ impl Reader {
         let target = Target {
             id,
             purpose,
-            address: passage.to,
+            address: transit.to,
             host: bindings::name(uri.host),
             user: ids::user(uri.user),
             has_user: !uri.user.is_empty(),
@@ -153,22 +153,22 @@ impl Reader {
             self.numbers.shown(system, user);
         }
         if purpose != Purpose::Registration {
-            self.note_sign(system, true, || Some(Sign::Asked(target.clone())));
+            self.note_indicator(system, true, || Some(Indicator::Asked(target.clone())));
         }
         let probe = Probe { target, has_credentials: message.has_credentials(), has_response: false };
         self.probes.insert((system, id), probe);
     }
 
     /// A response to a system counts only if it repeats the branch of the system's request.
-    pub(super) fn note_reply(&mut self, passage: &Passage<'_, '_>, status: u16) {
-        let (message, system) = (passage.message, passage.to.ip());
+    pub(super) fn note_reply(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
+        let (message, system) = (transit.message, transit.to.ip());
         let Some(probe) = self.probes.get_mut(&(system, ids::transaction(message))) else { return };
         if std::mem::replace(&mut probe.has_response, true) && status < 200 {
             return;
         }
         let is_challenge = matches!(status, 401 | 407) && (!probe.has_credentials || is_stale(message));
-        let sign = Sign::Replied(probe.target.clone(), if is_challenge { Sign::GOES_ON } else { status });
-        self.note_sign(system, true, || Some(sign));
+        let indicator = Indicator::Replied(probe.target.clone(), if is_challenge { Indicator::GOES_ON } else { status });
+        self.note_indicator(system, true, || Some(indicator));
     }
 
     /// Whether this MAC address is known as that of the system.
@@ -178,7 +178,7 @@ impl Reader {
 
     /// A system has closed or reset a connection.
     pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, has_standing: bool) {
-        self.note_sign(system.ip(), has_standing, || Some(Sign::Closed { peer, port: system.port() }));
+        self.note_indicator(system.ip(), has_standing, || Some(Indicator::Closed { peer, port: system.port() }));
     }
 
     /// A system has sent a segment of a connection.
@@ -211,19 +211,19 @@ impl Reader {
         }
     }
 
-    fn note_sign(&mut self, address: IpAddr, is_known: bool, sign: impl FnOnce() -> Option<Sign>) {
+    fn note_indicator(&mut self, address: IpAddr, is_known: bool, indicator: impl FnOnce() -> Option<Indicator>) {
         let Some(system) = self.systems.get_mut(&address) else { return };
         if !is_known {
             if system.has_room_for_provoked(self.provoked)
-                && let Some(sign) = sign()
+                && let Some(indicator) = indicator()
             {
-                self.note(address, Fact::Sign(sign), true);
+                self.note(address, Fact::Indicator(indicator), true);
             }
-        } else if system.signs < MAX_SIGNS && self.signs < MAX_SIGNS_IN_ALL {
-            (system.signs, self.signs) = (system.signs + 1, self.signs + 1);
-            system.activity.facts.extend(sign().map(Fact::Sign));
+        } else if system.indicators < MAX_INDICATORS && self.indicators < MAX_INDICATORS_IN_ALL {
+            (system.indicators, self.indicators) = (system.indicators + 1, self.indicators + 1);
+            system.activity.facts.extend(indicator().map(Fact::Indicator));
         } else {
-            system.activity.has_lost_signs = true;
+            system.activity.has_lost_indicators = true;
         }
     }
 }

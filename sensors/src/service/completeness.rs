@@ -16,12 +16,12 @@ const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How much later than its packet the report of a message may come.
 const REPORT_TAKES: Duration = Duration::from_secs(10);
 /// How much later than its activity a sensor's clue about the same packet may come.
-const CLUE_TAKES: Duration = Duration::from_secs(5);
+const COVERAGE_HINT_TAKES: Duration = Duration::from_secs(5);
 /// A system takes no call so soon after its start.
 const BOOT_TAKES: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Sight {
+pub(super) struct Completeness {
     /// Since when the system is watched without a gap; `None`: since it exists.
     since: Option<Timestamp>,
     /// The longest registration that shows how long unseen phones may take to refresh.
@@ -39,7 +39,7 @@ pub(super) struct Sight {
 
 /// As 0.1.0 has saved it.
 #[derive(Deserialize)]
-pub(super) struct SightOfFormat1 {
+pub(super) struct CompletenessOfFormat1 {
     since: Option<Timestamp>,
     interval: Option<Duration>,
     has_restarted: bool,
@@ -48,14 +48,14 @@ pub(super) struct SightOfFormat1 {
     unwatched_at: Option<Timestamp>,
 }
 
-impl From<SightOfFormat1> for Sight {
-    fn from(saved: SightOfFormat1) -> Self {
-        let SightOfFormat1 { since, interval, has_restarted, encrypted, reported_at, unwatched_at } = saved;
+impl From<CompletenessOfFormat1> for Completeness {
+    fn from(saved: CompletenessOfFormat1) -> Self {
+        let CompletenessOfFormat1 { since, interval, has_restarted, encrypted, reported_at, unwatched_at } = saved;
         Self { since, interval, has_restarted, encrypted, client_at: None, reported_at, unwatched_at }
     }
 }
 
-impl Sight {
+impl Completeness {
     pub(super) const fn new(since: Option<Timestamp>) -> Self {
         Self {
             since,
@@ -105,7 +105,7 @@ impl Sight {
 
     /// Notes TLS data. That of a single short visit hides no phone.
     pub(super) fn encrypted(&mut self, now: Timestamp) {
-        let is_client = self.client_at.is_some_and(|at| now.since(at) <= CLUE_TAKES);
+        let is_client = self.client_at.is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
         if is_client && self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {
             let first = self.encrypted.filter(|(_, last)| now.since(*last) < HOUR).map(|(first, _)| first);
             self.encrypted = Some((first.unwrap_or(now), now));
