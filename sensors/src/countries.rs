@@ -189,7 +189,7 @@ mod tests {
     fn database(lower: &[u8], upper: &[u8]) -> Vec<u8> {
         let data = [lower, upper].concat();
         // One node. A record after the nodes is a place in the data, from 16 on.
-        let record = |place: usize| (1 + 16 + place as u32).to_be_bytes()[1..].to_vec();
+        let record = |index: usize| (1 + 16 + index as u32).to_be_bytes()[1..].to_vec();
         let tree = [record(0), record(lower.len())].concat();
         let metadata = map(&[
             ("node_count", vec![0xc1, 1]),

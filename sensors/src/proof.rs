@@ -96,10 +96,10 @@ impl LatestNonces {
     /// proof.
     fn is_shared(&mut self, given: Given, is_ours: bool) -> bool {
         let Given { nonce, by, to } = given;
-        let elsewhere = self.by_nonce.get_mut(place(nonce)).and_then(|place| place.replace(given));
+        let elsewhere = self.by_nonce.get_mut(index(nonce)).and_then(|index| index.replace(given));
         let elsewhere = elsewhere.filter(|_| is_ours);
         let elsewhere = elsewhere.filter(|before| self.latest(before.by) == Some(nonce));
-        let here = self.by_victim.get_mut(place_of(by)).and_then(|place| place.replace(given));
+        let here = self.by_victim.get_mut(place_of(by)).and_then(|index| index.replace(given));
         let here = here.filter(|before| before.by == by);
         [here, elsewhere]
             .into_iter()
@@ -113,7 +113,7 @@ impl LatestNonces {
     }
 }
 
-fn place(hash: u64) -> usize {
+fn index(hash: u64) -> usize {
     hash as usize % PLACES
 }
 
@@ -465,10 +465,10 @@ impl Filter {
     }
 
     fn has(&self, hash: u64) -> bool {
-        let (fingerprint, place) = self.split(hash);
-        let first = self.bucket(place);
+        let (fingerprint, index) = self.split(hash);
+        let first = self.bucket(index);
         first.contains(&fingerprint)
-            || (!first.contains(&0) && self.bucket(self.other(place, fingerprint)).contains(&fingerprint))
+            || (!first.contains(&0) && self.bucket(self.other(index, fingerprint)).contains(&fingerprint))
     }
 
     /// Adds a fingerprint.
@@ -480,17 +480,17 @@ impl Filter {
         if self.put(first, fingerprint) {
             return Inserted::New;
         }
-        let mut place = self.other(first, fingerprint);
-        if self.bucket(place).contains(&fingerprint) {
+        let mut index = self.other(first, fingerprint);
+        if self.bucket(index).contains(&fingerprint) {
             return Inserted::Known;
         }
-        if self.put(place, fingerprint) {
+        if self.put(index, fingerprint) {
             return Inserted::New;
         }
         for kick in 0..MAX_KICKS {
-            fingerprint = self.swap(place, kick % SLOTS, fingerprint);
-            place = self.other(place, fingerprint);
-            if self.put(place, fingerprint) {
+            fingerprint = self.swap(index, kick % SLOTS, fingerprint);
+            index = self.other(index, fingerprint);
+            if self.put(index, fingerprint) {
                 return Inserted::New;
             }
         }
@@ -503,8 +503,8 @@ impl Filter {
         (u32::from_le_bytes([a, b, c, d]).max(1), u32::from_le_bytes([e, f, g, h]) as usize & self.mask())
     }
 
-    fn other(&self, place: usize, fingerprint: u32) -> usize {
-        (place ^ fingerprint.wrapping_mul(0x5bd1_e995) as usize) & self.mask()
+    fn other(&self, index: usize, fingerprint: u32) -> usize {
+        (index ^ fingerprint.wrapping_mul(0x5bd1_e995) as usize) & self.mask()
     }
 
     /// The number of buckets is a power of two.
@@ -512,17 +512,17 @@ impl Filter {
         self.buckets.len() - 1
     }
 
-    fn bucket(&self, place: usize) -> Bucket {
-        self.buckets.get(place)
+    fn bucket(&self, index: usize) -> Bucket {
+        self.buckets.get(index)
     }
 
-    fn put(&mut self, place: usize, fingerprint: u32) -> bool {
-        let free = self.buckets.get_mut(place).and_then(|bucket| bucket.iter_mut().find(|slot| **slot == 0));
+    fn put(&mut self, index: usize, fingerprint: u32) -> bool {
+        let free = self.buckets.get_mut(index).and_then(|bucket| bucket.iter_mut().find(|slot| **slot == 0));
         free.map(|slot| *slot = fingerprint).is_some()
     }
 
-    fn swap(&mut self, place: usize, slot: usize, fingerprint: u32) -> u32 {
-        let held = self.buckets.get_mut(place).and_then(|bucket| bucket.get_mut(slot));
+    fn swap(&mut self, index: usize, slot: usize, fingerprint: u32) -> u32 {
+        let held = self.buckets.get_mut(index).and_then(|bucket| bucket.get_mut(slot));
         held.map_or(0, |held| std::mem::replace(held, fingerprint))
     }
 }

@@ -47,7 +47,7 @@ pub(crate) enum Next {
 pub(crate) struct Record {
     pub(crate) at: Timestamp,
     pub(crate) original_length: u32,
-    place: Range<usize>,
+    range: Range<usize>,
 }
 
 impl<R: Read> Records<R> {
@@ -81,7 +81,7 @@ impl<R: Read> Records<R> {
     /// The bytes of the last record.
     #[inline]
     pub(crate) fn bytes(&self, record: &Record) -> &[u8] {
-        self.block.get(record.place.clone()).unwrap_or_default()
+        self.block.get(record.range.clone()).unwrap_or_default()
     }
 
     #[inline]
@@ -97,10 +97,10 @@ impl<R: Read> Records<R> {
         if self.unread.len() < length && self.fill(length)? < length {
             return None;
         }
-        let place = self.unread.start + RECORD_HEADER..self.unread.start + length;
-        self.unread.start = place.end;
+        let range = self.unread.start + RECORD_HEADER..self.unread.start + length;
+        self.unread.start = range.end;
         let at = Timestamp::from_nanos(u64::from(seconds) * SECOND + nanos);
-        Some(Record { at, original_length, place })
+        Some(Record { at, original_length, range })
     }
 
     /// Reads until `wanted` bytes are unread or the file ends. Returns the number of unread bytes;

@@ -24,7 +24,7 @@ pub struct Fill {
 /// and kept.
 pub(crate) struct Table<K, V, S = Key> {
     /// The slot of each key. The keys themselves are in the slots, which keeps this map small.
-    places: HashTable<u32>,
+    indexes: HashTable<u32>,
     hasher: S,
     slots: Vec<Slot<K, V>>,
     free: Vec<u32>,
@@ -52,7 +52,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     /// An empty table for up to `capacity` keys.
     pub(crate) fn new(capacity: usize, hasher: S) -> Self {
         Self {
-            places: HashTable::new(),
+            indexes: HashTable::new(),
             hasher,
             slots: Vec::new(),
             free: Vec::new(),
@@ -66,7 +66,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     /// Keys held.
     pub(crate) fn len(&self) -> usize {
-        self.places.len()
+        self.indexes.len()
     }
 
     /// How full it is.
@@ -87,30 +87,30 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.slot(self.place(key)?)?.value.as_ref()
+        self.slot(self.index(key)?)?.value.as_ref()
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let place = self.place(key)?;
-        self.last = place;
-        self.slot_mut(place)?.value.as_mut()
+        let index = self.index(key)?;
+        self.last = index;
+        self.slot_mut(index)?.value.as_mut()
     }
 
     /// Starts to load the entry of a key that is needed soon. Keys are not compared, since that
     /// would wait for the load.
     #[inline]
     pub(crate) fn prefetch(&mut self, key: &K) {
-        let Some(place) = self.places.find(self.hasher.hash_one(key), |_| true) else { return };
-        self.last = *place;
-        if let Some(slot) = self.slot(*place) {
+        let Some(index) = self.indexes.find(self.hasher.hash_one(key), |_| true) else { return };
+        self.last = *index;
+        if let Some(slot) = self.slot(*index) {
             prefetch::value(&slot.key);
             prefetch::value(&slot.value);
         }
     }
 
     #[inline]
-    fn place(&self, key: &K) -> Option<u32> {
+    fn index(&self, key: &K) -> Option<u32> {
         if self.holds(self.last, key) {
             return Some(self.last);
         }
@@ -119,15 +119,15 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     #[inline(never)]
     fn search(&self, key: &K) -> Option<u32> {
-        if self.places.is_empty() {
+        if self.indexes.is_empty() {
             return None;
         }
-        self.places.find(self.hasher.hash_one(key), |place| self.holds(*place, key)).copied()
+        self.indexes.find(self.hasher.hash_one(key), |index| self.holds(*index, key)).copied()
     }
 
     #[inline]
-    fn holds(&self, place: u32, key: &K) -> bool {
-        self.slot(place).is_some_and(|slot| slot.key == *key && slot.value.is_some())
+    fn holds(&self, index: u32, key: &K) -> bool {
+        self.slot(index).is_some_and(|slot| slot.key == *key && slot.value.is_some())
     }
 
     /// Inserts a key as the newest entry and replaces its old value. May evict the oldest entry.
@@ -143,36 +143,36 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             // grows as needed, because a sparse one would cost a cache miss for each lookup.
             self.slots.reserve_exact(self.capacity);
         }
-        if self.places.len() >= self.capacity && self.pop_unused().is_some() {
+        if self.indexes.len() >= self.capacity && self.pop_unused().is_some() {
             self.evicted += 1;
         }
         let slot = Slot { key, value: Some(value), older: NONE, newer: NONE, is_used: false };
-        let place = match self.free.pop() {
-            Some(place) => {
-                if let Some(free) = self.slot_mut(place) {
+        let index = match self.free.pop() {
+            Some(index) => {
+                if let Some(free) = self.slot_mut(index) {
                     *free = slot;
                 }
-                place
+                index
             }
             None => {
                 self.slots.push(slot);
                 u32::try_from(self.slots.len() - 1).unwrap_or(NONE)
             }
         };
-        self.link_newest(place);
+        self.link_newest(index);
         let (hasher, slots) = (&self.hasher, &self.slots);
-        self.places.insert_unique(hasher.hash_one(key), place, |place| {
-            slots.get(*place as usize).map_or(0, |slot| hasher.hash_one(slot.key))
+        self.indexes.insert_unique(hasher.hash_one(key), index, |index| {
+            slots.get(*index as usize).map_or(0, |slot| hasher.hash_one(slot.key))
         });
     }
 
     /// Makes an entry the newest.
     pub(crate) fn refresh(&mut self, key: &K) {
-        if let Some(place) = self.place(key)
-            && place != self.newest
+        if let Some(index) = self.index(key)
+            && index != self.newest
         {
-            self.unlink(place);
-            self.link_newest(place);
+            self.unlink(index);
+            self.link_newest(index);
         }
     }
 
@@ -182,12 +182,12 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     where
         V: Default,
     {
-        let place = self.place(&key).unwrap_or_else(|| {
+        let index = self.index(&key).unwrap_or_else(|| {
             self.insert_new(key, V::default());
             self.newest
         });
-        self.last = place;
-        let slot = self.slot_mut(place)?;
+        self.last = index;
+        let slot = self.slot_mut(index)?;
         slot.is_used = true;
         slot.value.as_mut()
     }
@@ -196,10 +196,10 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     /// newest, so the total work is bounded by the number of uses.
     fn pop_unused(&mut self) -> Option<(K, V)> {
         while self.slot(self.oldest).is_some_and(|slot| slot.is_used) {
-            let place = self.oldest;
-            self.unlink(place);
-            self.link_newest(place);
-            if let Some(slot) = self.slot_mut(place) {
+            let index = self.oldest;
+            self.unlink(index);
+            self.link_newest(index);
+            if let Some(slot) = self.slot_mut(index) {
                 slot.is_used = false;
             }
         }
@@ -215,12 +215,12 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     /// Removes an entry.
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let slots = &self.slots;
-        let is_held = |place: &u32| slots.get(*place as usize).is_some_and(|slot| slot.key == *key);
-        let held = self.places.find_entry(self.hasher.hash_one(key), is_held).ok()?;
-        let (place, _) = held.remove();
-        self.unlink(place);
-        self.free.push(place);
-        self.slot_mut(place)?.value.take()
+        let is_held = |index: &u32| slots.get(*index as usize).is_some_and(|slot| slot.key == *key);
+        let held = self.indexes.find_entry(self.hasher.hash_one(key), is_held).ok()?;
+        let (index, _) = held.remove();
+        self.unlink(index);
+        self.free.push(index);
+        self.slot_mut(index)?.value.take()
     }
 
     /// Removes the oldest entry.
@@ -229,28 +229,28 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.remove(&key).map(|value| (key, value))
     }
 
-    fn slot(&self, place: u32) -> Option<&Slot<K, V>> {
-        self.slots.get(place as usize)
+    fn slot(&self, index: u32) -> Option<&Slot<K, V>> {
+        self.slots.get(index as usize)
     }
 
-    fn slot_mut(&mut self, place: u32) -> Option<&mut Slot<K, V>> {
-        self.slots.get_mut(place as usize)
+    fn slot_mut(&mut self, index: u32) -> Option<&mut Slot<K, V>> {
+        self.slots.get_mut(index as usize)
     }
 
-    fn link_newest(&mut self, place: u32) {
+    fn link_newest(&mut self, index: u32) {
         let second = self.newest;
-        if let Some(slot) = self.slot_mut(place) {
+        if let Some(slot) = self.slot_mut(index) {
             (slot.older, slot.newer) = (second, NONE);
         }
         match self.slot_mut(second) {
-            Some(slot) => slot.newer = place,
-            None => self.oldest = place,
+            Some(slot) => slot.newer = index,
+            None => self.oldest = index,
         }
-        self.newest = place;
+        self.newest = index;
     }
 
-    fn unlink(&mut self, place: u32) {
-        let Some((older, newer)) = self.slot(place).map(|slot| (slot.older, slot.newer)) else { return };
+    fn unlink(&mut self, index: u32) {
+        let Some((older, newer)) = self.slot(index).map(|slot| (slot.older, slot.newer)) else { return };
         match self.slot_mut(older) {
             Some(slot) => slot.newer = newer,
             None => self.oldest = newer,

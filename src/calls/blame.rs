@@ -29,7 +29,7 @@ enum Origin {
 #[derive(Clone, Copy)]
 struct Trace<'a> {
     origin: Origin,
-    place: usize,
+    index: usize,
     leg: &'a Leg,
     worst: Worst,
 }
@@ -55,54 +55,54 @@ fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFind
 /// A direction that its listener has not heard. Each cause explains those that follow it.
 fn silence(call: &Call) -> Option<Verdict> {
     let first = |state, direction: fn(&Leg) -> &Timeline| {
-        call.answered().find_map(|(place, leg)| Some((place, leg, direction(leg).fault(&state)?.span)))
+        call.answered().find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
     };
     let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
-    let others = |place, span| {
+    let others = |index, span| {
         let lasts = move |leg: &Leg| {
             overlaps(span, (leg.answered.unwrap_or(span.1), leg.ended.map_or(span.1, |own| own.0)))
         };
-        call.answered().filter(move |(other, leg)| *other != place && lasts(leg))
+        call.answered().filter(move |(other, leg)| *other != index && lasts(leg))
     };
-    if let Some((place, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
+    if let Some((index, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
         let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.leg_audio.astray?.get(end)?.to_string()));
         return Some((
             side(call, leg),
-            CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, place, span) },
+            CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, index, span) },
         ));
     }
-    if let Some((place, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
+    if let Some((index, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
         let is_silent = |other: &Leg| {
             other.leg_audio.arriving.fault(&State::Missing).is_some_and(|own| overlaps(own.span, span))
         };
-        let is_all = others(place, span).any(|(_, other)| is_silent(other))
+        let is_all = others(index, span).any(|(_, other)| is_silent(other))
             || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
-                && others(place, span).count() == 0);
+                && others(index, span).count() == 0);
         let (blame, code) =
             if is_all { (Blame::Unknown, Code::NoAudio) } else { (side(call, leg), Code::PeerSilent) };
-        return Some((blame, finding(call, code, place, span)));
+        return Some((blame, finding(call, code, index, span)));
     }
-    if let Some((place, leg, span)) = first(State::Unheard, |leg| &leg.leg_audio.leaving) {
-        return Some((side(call, leg), finding(call, Code::Unheard, place, span)));
+    if let Some((index, leg, span)) = first(State::Unheard, |leg| &leg.leg_audio.leaving) {
+        return Some((side(call, leg), finding(call, Code::Unheard, index, span)));
     }
-    let (place, _, span) = first(State::Missing, |leg| &leg.leg_audio.leaving)?;
-    let has_source = others(place, span).next().is_some();
+    let (index, _, span) = first(State::Missing, |leg| &leg.leg_audio.leaving)?;
+    let has_source = others(index, span).next().is_some();
     let (blame, code) =
         if has_source { (Blame::Server, Code::ServerSilent) } else { (Blame::Unknown, Code::NoneLeaves) };
-    Some((blame, finding(call, code, place, span)))
+    Some((blame, finding(call, code, index, span)))
 }
 
 fn impairment(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
     let directions =
-        call.answered().flat_map(|(place, leg)| leg.leg_audio.directions().map(|own| (place, leg, own)));
+        call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|own| (index, leg, own)));
     let bad = Vec::from_iter(
         directions
             .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_harm(), trip)),
     );
     let harmed = bad.iter().filter(|(.., (own, _))| cost_of_delay(trip) < own.grade.cost(own.worst_harm()));
     let traces =
-        Vec::from_iter(harmed.map(|(place, leg, (_, is_inbound))| trace(call, (*place, leg), *is_inbound)));
+        Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, (*index, leg), *is_inbound)));
     let worst = |origin| {
         let own = traces.iter().filter(|trace| trace.origin == origin);
         own.max_by(|one, other| one.worst.harm.percent().total_cmp(&other.worst.harm.percent()))
@@ -120,28 +120,28 @@ fn impairment(call: &Call) -> Option<Verdict> {
         .or_else(|| delayed(call).filter(|_| !bad.is_empty()))
 }
 
-fn trace<'a>(call: &'a Call, (place, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
+fn trace<'a>(call: &'a Call, (index, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
     let (left, reported) = (leg.leg_audio.leaving.worst, leg.leg_audio.leaving.worst_reported);
     let source = left.source.filter(|(_, arrived)| explains(*arrived, left.harm));
-    let (origin, (place, leg), worst) =
-        match source.and_then(|(place, _)| Some((place, call.legs.get(place)?))) {
-            _ if is_inbound => (Origin::BeforeArrival, (place, leg), leg.leg_audio.arriving.worst),
+    let (origin, (index, leg), worst) =
+        match source.and_then(|(index, _)| Some((index, call.legs.get(index)?))) {
+            _ if is_inbound => (Origin::BeforeArrival, (index, leg), leg.leg_audio.arriving.worst),
             _ if 2.0 * left.harm.percent() + ON_THE_WAY_PERCENT <= reported.harm.percent() => {
-                (Origin::OnTheWayOut, (place, leg), reported)
+                (Origin::OnTheWayOut, (index, leg), reported)
             }
             Some(source) => (Origin::BeforeArrival, source, source.1.leg_audio.arriving.worst),
-            None => (Origin::InTheSystem, (place, leg), left),
+            None => (Origin::InTheSystem, (index, leg), left),
         };
-    Trace { origin, place, leg, worst }
+    Trace { origin, index, leg, worst }
 }
 
-fn figures(call: &Call, code: Code, Trace { origin, place, leg, worst }: &Trace<'_>) -> CallFinding {
+fn figures(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<'_>) -> CallFinding {
     let timeline =
         if *origin == Origin::BeforeArrival { &leg.leg_audio.arriving } else { &leg.leg_audio.leaving };
     CallFinding {
         loss_percent: rounded(worst.harm.missed_percent(), 1),
         jitter_ms: rounded(worst.harm.jitter_ms, 1),
-        ..finding(call, code, *place, timeline.around(worst.span))
+        ..finding(call, code, *index, timeline.around(worst.span))
     }
 }
 
@@ -161,7 +161,7 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict 
 }
 
 fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
-    let is_alone = trace.worst.source.is_none_or(|(place, _)| place == trace.place);
+    let is_alone = trace.worst.source.is_none_or(|(index, _)| index == trace.index);
     let (cause, amount) = cause(call).unzip();
     // Its source may be a leg that was not joined, as in a conference, or lie outside a capture.
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
@@ -178,10 +178,10 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 /// The side that has two thirds of the round trip.
 fn delayed(call: &Call) -> Option<Verdict> {
     let (trip, of) = (call.round_trip_ms(), |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms());
-    let (place, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
+    let (index, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
     let found = CallFinding {
         code: Code::Delayed,
-        leg: place,
+        leg: index,
         round_trip_ms: Some(trip.round()),
         ..CallFinding::default()
     };

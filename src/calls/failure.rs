@@ -18,7 +18,7 @@ const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp>) -> Option<CallFailure> {
     let (first, legs) = (call.legs.first()?, || call.legs.iter().enumerate());
     // A system passes a fault on to the other legs, so the first one that shows it has the cause.
-    let broken = legs().filter_map(|(place, leg)| Some((place, leg, leg.fault.clone()?)));
+    let broken = legs().filter_map(|(index, leg)| Some((index, leg, leg.fault.clone()?)));
     let rank = |leg: &Leg, code: &Code, by_peer: bool| {
         (*code == Code::EndedByFault, !by_peer, leg.ended.map(|(at, _)| at))
     };
@@ -30,10 +30,10 @@ pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp
     let is_mute =
         |leg: &Leg| !leg.has_response && now.is_none_or(|now| RESPONDS_WITHIN <= now.since(leg.hop.at));
     let is_refused = |leg: &Leg| leg.is_refused() && (now.is_none() || !leg.is_challenged());
-    let failure = |(place, leg): (usize, &Leg)| {
+    let failure = |(index, leg): (usize, &Leg)| {
         let (code, status) =
             if is_refused(leg) { (Code::Refused, leg.status) } else { (Code::NoResponse, None) };
-        CallFailure { code, leg: place, by_peer: !leg.is_inbound, status }
+        CallFailure { code, leg: index, by_peer: !leg.is_inbound, status }
     };
     let called = || legs().filter(|(_, leg)| !leg.is_inbound);
     // A refusal is of no concern while another leg rings or talks, or if the system has its own reason.

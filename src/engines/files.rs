@@ -80,7 +80,7 @@ pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
 pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |mount| {
-        let place = mount.place.display();
+        let place = mount.mount_point.display();
         let detail =
             format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
         Err(Problem::new(ProblemCode::EngineFailed, detail))
@@ -90,7 +90,7 @@ pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
 /// The first mount at or below a folder.
 pub(crate) fn mount_in(folder: &Path) -> Result<Option<Mount>, Problem> {
     let mounts = proc::mounts().map_err(failed("read the table of mounts"))?;
-    Ok(mounts.into_iter().find(|mount| mount.place.starts_with(folder)))
+    Ok(mounts.into_iter().find(|mount| mount.mount_point.starts_with(folder)))
 }
 
 /// Renames a file or folder, and syncs the new parent folder to disk.

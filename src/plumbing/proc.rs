@@ -34,7 +34,7 @@ pub struct Mount {
     /// What is mounted, such as `/dev/sda1`.
     pub source: String,
     /// Where it is mounted.
-    pub place: PathBuf,
+    pub mount_point: PathBuf,
     /// The type of its file system.
     pub kind: String,
     /// The numbers of its device, such as `8:1`.
@@ -57,7 +57,7 @@ fn mounts_in(table: &[u8]) -> Vec<Mount> {
         let source = unescaped(info.mount_source.as_deref().unwrap_or("none"));
         Some(Mount {
             source: String::from_utf8_lossy(&source).into_owned(),
-            place: OsString::from_vec(unescaped(info.mount_point.to_str()?)).into(),
+            mount_point: OsString::from_vec(unescaped(info.mount_point.to_str()?)).into(),
             kind: info.fs_type,
             device: info.majmin,
             is_read_only: info.mount_options.contains_key("ro") || info.super_options.contains_key("ro"),
@@ -201,7 +201,7 @@ mod tests {
               31 1 0:5 / /srv/a\\040b\\011c\\012d\\134040\xc3\xa9 ro - nfs4 nas:/my\\040share rw\n\
               32 1 0:6 / /mnt rw - tmpfs  ro\n",
         );
-        let places = Vec::from_iter(mounts.iter().map(|mount| mount.place.as_os_str().as_bytes()));
+        let places = Vec::from_iter(mounts.iter().map(|mount| mount.mount_point.as_os_str().as_bytes()));
         assert_eq!(places, [&b"/srv/B\xfcro"[..], b"/srv/a b\tc\nd\\040\xc3\xa9", b"/mnt"]);
         assert_eq!(Vec::from_iter(mounts.iter().map(|mount| mount.is_read_only)), [false, true, true]);
         assert_eq!(mounts[0].device, "8:1");

@@ -40,7 +40,7 @@ pub struct Message<'a> {
     body: &'a [u8],
     /// Start and end in the block of the first value of each kind, with its blanks. Most values are
     /// never read; the others are trimmed when they are.
-    places: [(u16, u16); HeaderName::Other as usize + 1],
+    value_ranges: [(u16, u16); HeaderName::Other as usize + 1],
     /// The kinds of headers that appear, and those that appear again.
     present: u16,
     repeated: u16,
@@ -94,7 +94,7 @@ impl<'a> Message<'a> {
             user_agents: HeaderValues { first: None, others: &[], name: HeaderName::UserAgent },
             block,
             body: &[],
-            places: [(0, 0); _],
+            value_ranges: [(0, 0); _],
             present: 0,
             repeated: 0,
         }
@@ -124,7 +124,7 @@ impl<'a> Message<'a> {
                 // Other headers all write to one spare place, which spares a branch.
                 let bit = kind.bit() & !HeaderName::Other.bit();
                 if present & bit == 0 {
-                    *self.places.get_mut(kind as usize)? = (value as u16, end as u16);
+                    *self.value_ranges.get_mut(kind as usize)? = (value as u16, end as u16);
                     present |= bit;
                 } else if REPEATABLE & bit != 0 {
                     self.repeated |= bit;
@@ -155,7 +155,7 @@ impl<'a> Message<'a> {
             }
             if present & kind.bit() != 0 {
                 self.repeat(kind, block_offset + offset);
-            } else if let Some(place) = self.places.get_mut(kind as usize) {
+            } else if let Some(place) = self.value_ranges.get_mut(kind as usize) {
                 let end = offset + lines.len();
                 *place = ((end - value.len()) as u16, end as u16);
                 present |= kind.bit();
@@ -198,7 +198,7 @@ impl<'a> Message<'a> {
     /// The first value of a kind, with its blanks and its line end.
     #[inline]
     fn untrimmed(&self, kind: HeaderName) -> Option<&'a [u8]> {
-        let (start, end) = *self.places.get(kind as usize).filter(|_| self.present & kind.bit() != 0)?;
+        let (start, end) = *self.value_ranges.get(kind as usize).filter(|_| self.present & kind.bit() != 0)?;
         self.block.get(usize::from(start)..usize::from(end))
     }
 
@@ -214,7 +214,7 @@ impl<'a> Message<'a> {
     /// All values of a kind.
     #[inline(always)]
     fn values(&self, kind: HeaderName) -> HeaderValues<'a> {
-        let first = self.places.get(kind as usize).filter(|_| self.repeated & kind.bit() != 0);
+        let first = self.value_ranges.get(kind as usize).filter(|_| self.repeated & kind.bit() != 0);
         let others = first.map_or(&[][..], |(_, end)| scan::split(self.block, usize::from(*end)).1);
         HeaderValues { first: self.value(kind), others, name: kind }
     }

@@ -34,7 +34,7 @@ proptest::proptest! {
         let mut any = usual.clone();
         any.read_headers(0, Defect::Unfinished);
         if usual.read_usual_headers().is_some() {
-            usual.places[HeaderName::Other as usize] = (0, 0);
+            usual.value_ranges[HeaderName::Other as usize] = (0, 0);
             proptest::prop_assert_eq!(usual, any);
         }
     }

@@ -106,15 +106,15 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
     let found = match haystack.last_chunk::<16>() {
         Some(last) => 'long: {
             for (number, part) in haystack.as_chunks::<16>().0.iter().enumerate() {
-                if let Some(place) = first_of(*part, needles) {
-                    break 'long Some(number * 16 + place);
+                if let Some(index) = first_of(*part, needles) {
+                    break 'long Some(number * 16 + index);
                 }
             }
-            first_of(*last, needles).map(|place| haystack.len() - 16 + place)
+            first_of(*last, needles).map(|index| haystack.len() - 16 + index)
         }
         None => find_in_short(haystack, needles),
     };
-    step(found.map_or(haystack.len(), |place| place + 1));
+    step(found.map_or(haystack.len(), |index| index + 1));
     found
 }
 
@@ -149,8 +149,8 @@ fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<us
         } else {
             return haystack.iter().position(|byte| needles.iter().any(|needle| needle == byte));
         };
-    let place = first_of((u128::from(last) << 64 | u128::from(first)).to_le_bytes(), needles)?;
-    Some(if place < 8 { place } else { haystack.len() - width + place - 8 })
+    let index = first_of((u128::from(last) << 64 | u128::from(first)).to_le_bytes(), needles)?;
+    Some(if index < 8 { index } else { haystack.len() - width + index - 8 })
 }
 
 #[inline(always)]
@@ -165,7 +165,7 @@ fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
 #[inline]
 pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().position(|byte| wanted(*byte));
-    step(found.map_or(haystack.len(), |place| place + 1));
+    step(found.map_or(haystack.len(), |index| index + 1));
     found
 }
 
@@ -173,7 +173,7 @@ pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) ->
 #[inline]
 pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().rposition(|byte| wanted(*byte));
-    step(found.map_or(haystack.len(), |place| haystack.len() - place));
+    step(found.map_or(haystack.len(), |index| haystack.len() - index));
     found
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> O
 pub(crate) fn find_last_of_three(haystack: &[u8], wanted: [u8; 3]) -> Option<usize> {
     let [one, two, three] = wanted;
     let found = memchr::memrchr3(one, two, three, haystack);
-    step(found.map_or(haystack.len(), |place| haystack.len() - place));
+    step(found.map_or(haystack.len(), |index| haystack.len() - index));
     found
 }
 
@@ -199,16 +199,16 @@ pub(crate) fn find_unquoted_either(haystack: &[u8], one: u8, other: u8) -> Optio
     let mut seen = 0;
     loop {
         let (_, unseen) = split(haystack, seen);
-        let place = if one == other {
+        let index = if one == other {
             find_either(unseen, one, b'"')?
         } else {
             find_any(unseen, [one, other, b'"'])?
         };
-        if unseen.get(place) != Some(&b'"') {
-            return Some(seen + place);
+        if unseen.get(index) != Some(&b'"') {
+            return Some(seen + index);
         }
-        let (_, quoted) = split_around(unseen, place);
-        seen += place + 1 + find_end_quote(quoted)? + 1;
+        let (_, quoted) = split_around(unseen, index);
+        seen += index + 1 + find_end_quote(quoted)? + 1;
     }
 }
 
@@ -219,16 +219,16 @@ pub(crate) fn find_end_quote(quoted: &[u8]) -> Option<usize> {
     loop {
         let (_, unseen) = split(quoted, seen);
         // No search for an escape or an end that follows at once.
-        let place = match unseen {
+        let index = match unseen {
             [b'"' | b'\\', ..] => 0,
             _ => find_either(unseen, b'"', b'\\')?,
         };
-        if unseen.get(place) == Some(&b'"') {
-            return Some(seen + place);
+        if unseen.get(index) == Some(&b'"') {
+            return Some(seen + index);
         }
         // The byte after a backslash is part of the string.
         step(2);
-        seen += place + 2;
+        seen += index + 2;
     }
 }
 
@@ -322,9 +322,9 @@ mod tests {
     #[test]
     fn searches_agree_with_a_plain_one_at_every_length_and_place() {
         for length in 0..200 {
-            for place in 0..=length {
+            for index in 0..=length {
                 let mut bytes = vec![0x80_u8; length];
-                if let Some(byte) = bytes.get_mut(place) {
+                if let Some(byte) = bytes.get_mut(index) {
                     *byte = b'\n';
                 }
                 let plain = bytes.iter().position(|byte| *byte == b'\n');

@@ -51,13 +51,13 @@ pub(crate) fn read(text: &[u8]) -> Option<&'static Spelling> {
     let head @ [_, second, ..] = *text.first_chunk::<16>()?;
     let head = u8x16::new(head);
     let colon = (head.simd_eq(u8x16::splat(b':')).to_bitmask() | 1 << 16).trailing_zeros();
-    let spelling = SPELLINGS.get(place(second, colon as usize))?;
+    let spelling = SPELLINGS.get(index(second, colon as usize))?;
     let same = head.simd_eq(u8x16::new(spelling.text)).to_bitmask();
     (spelling.bytes & !same == 0).then_some(spelling)
 }
 
 #[inline(always)]
-const fn place(second: u8, length: usize) -> usize {
+const fn index(second: u8, length: usize) -> usize {
     (second as usize + length * STRIDE) % PLACES
 }
 
@@ -67,7 +67,7 @@ const fn spellings() -> [Spelling; PLACES] {
     let mut number = 0;
     while number < NAMES.len() {
         let (text, name) = (NAMES[number].0.as_bytes(), NAMES[number].1);
-        let spelling = &mut all[place(text[1], text.len())];
+        let spelling = &mut all[index(text[1], text.len())];
         assert!(spelling.length == 0, "two names have one place: choose another stride");
         spelling.text.split_at_mut(text.len()).0.copy_from_slice(text);
         spelling.text[text.len()] = b':';
@@ -89,10 +89,10 @@ mod tests {
         for (text, _) in NAMES {
             let line = format!("{text}: v:w             ").into_bytes();
             assert_eq!(read(&line), Some((HeaderName::read(text.as_bytes()), text.len() + 1)), "{text}");
-            for place in 0..=text.len() {
+            for index in 0..=text.len() {
                 let mut other = line.clone();
-                other[place] ^= 0x20;
-                assert_eq!(read(&other), None, "{text}, byte {place}");
+                other[index] ^= 0x20;
+                assert_eq!(read(&other), None, "{text}, byte {index}");
             }
         }
         assert_eq!(read(&[0; 16]), None);

@@ -49,8 +49,8 @@ impl Borders {
         let zeros = (distance.trailing_zeros() / 8).min(15);
         let digits = distance >> (8 * zeros);
         let needed = (u128::BITS - digits.leading_zeros()).div_ceil(8) as usize;
-        let (place, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
-        let head = number_of(country) << 6 | (zeros as u16) << 2 | place;
+        let (index, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
+        let head = number_of(country) << 6 | (zeros as u16) << 2 | index;
         self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
         (self.count, self.last) = (self.count + 1, Some((first, country)));
     }

@@ -25,15 +25,15 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
     let mut nodes = vec![[Record::Nothing; 2]];
     let mut data = Vec::new();
     for (network, country) in networks {
-        let place = number(data.len());
+        let index = number(data.len());
         data.extend(map(&[("country_code", text(country))]));
-        enter(&mut nodes, network, Record::Data(place));
+        enter(&mut nodes, network, Record::Data(index));
     }
     let count = number(nodes.len());
     let record = |record: &Record| match record {
         Record::Nothing => count,
         Record::Node(node) => *node,
-        Record::Data(place) => count + number(SEPARATOR.len()) + place,
+        Record::Data(index) => count + number(SEPARATOR.len()) + index,
     };
     let tree = nodes.iter().flatten().flat_map(|each| record(each).to_be_bytes());
     let metadata = map(&[

@@ -18,12 +18,12 @@ pub(crate) struct AgentId(u16);
 pub(crate) struct Agents {
     key: Key,
     names: Vec<Text>,
-    places: HashMap<u64, AgentId, Hashed>,
+    ids: HashMap<u64, AgentId, Hashed>,
 }
 
 impl Agents {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, names: Vec::new(), places: HashMap::with_hasher(Hashed) }
+        Self { key, names: Vec::new(), ids: HashMap::with_hasher(Hashed) }
     }
 
     /// Fill level.
@@ -34,7 +34,7 @@ impl Agents {
     pub(crate) fn id(&mut self, agent: Option<&[u8]>) -> AgentId {
         let Some(agent) = agent.filter(|agent| !agent.is_empty()) else { return AgentId::default() };
         let hash = self.key.hash(Purpose::Name).bytes(agent).finish();
-        if let Some(known) = self.places.get(&hash) {
+        if let Some(known) = self.ids.get(&hash) {
             return *known;
         }
         if MOST <= self.names.len() {
@@ -42,7 +42,7 @@ impl Agents {
         }
         self.names.push(Text::new(agent));
         let id = AgentId(u16::try_from(self.names.len()).unwrap_or(0));
-        self.places.insert(hash, id);
+        self.ids.insert(hash, id);
         id
     }
 

@@ -167,8 +167,8 @@ impl Office {
 
     /// Notes a success. Returns whether the phone is new.
     pub(super) fn add_phone(&mut self, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
-        if let Ok(place) = self.place(socket, name.user)
-            && let Some(known) = self.phones.get_mut(place)
+        if let Ok(index) = self.index(socket, name.user)
+            && let Some(known) = self.phones.get_mut(index)
         {
             if kind != Kind::Restored {
                 (known.name.login, known.kind) = (name.login, kind);
@@ -191,21 +191,21 @@ impl Office {
         if PORTS_OF_ACCOUNT <= of_account().count() {
             // An app that connects again and again must not push out the desk phone.
             let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
-            let replaced = oldest.map(|(place, _)| place).map(|place| self.phones.remove(place));
+            let replaced = oldest.map(|(index, _)| index).map(|index| self.phones.remove(index));
             failures = replaced.and_then(|replaced| replaced.failures?.inheritance(now));
         }
-        let (Ok(place) | Err(place)) = self.place(socket, name.user);
+        let (Ok(index) | Err(index)) = self.index(socket, name.user);
         if self.phones.is_empty() {
             self.phones.reserve_exact(1);
         }
         self.phones.insert(
-            place,
+            index,
             Phone { host: socket.0, port: socket.1, kind, name, at: now, ended_at: 0, failures },
         );
         true
     }
 
-    fn place(&self, socket: Socket, user: u32) -> Result<usize, usize> {
+    fn index(&self, socket: Socket, user: u32) -> Result<usize, usize> {
         self.phones.binary_search_by_key(&(socket, user), |known| (known.socket(), known.name.user))
     }
 
@@ -244,8 +244,8 @@ impl Office {
 
     /// The phone at this socket whose own credentials these are.
     pub(super) fn own(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
-        let place = self.place(socket, name.user).ok()?;
-        self.phones.get_mut(place).filter(|known| known.has_login(name) && known.is_kept(now))
+        let index = self.index(socket, name.user).ok()?;
+        self.phones.get_mut(index).filter(|known| known.has_login(name) && known.is_kept(now))
     }
 
     /// The first phone at any port whose own credentials these are.
@@ -279,7 +279,7 @@ impl Office {
 
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.
     pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
-        let (place, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
+        let (index, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
         let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(seconds(now));
         let (name, is_new) = (phone.name, line_of(phone) != Some(account));
         let mut tries = Tries::default();
@@ -292,7 +292,7 @@ impl Office {
                 holder.failures.as_mut().filter(|it| it.is_inherited && it.second_account == account)?;
             tries = std::mem::take(&mut held.second);
         }
-        let failures = self.phones.get_mut(place)?.failures.get_or_insert_default();
+        let failures = self.phones.get_mut(index)?.failures.get_or_insert_default();
         if is_new {
             (failures.second, failures.second_account) = (tries, account);
         }
@@ -303,12 +303,12 @@ impl Office {
     /// Notes that the port of a phone is closed for guesses. If that is the second one of its
     /// account, returns all others: one account must not buy a guess for each port.
     pub(super) fn close_phone(&mut self, socket: Socket, now: u32) -> Vec<Socket> {
-        let Some((place, name)) = self.at(socket, now).map(|(place, known)| (place, known.name)).next()
+        let Some((index, name)) = self.at(socket, now).map(|(index, known)| (index, known.name)).next()
         else {
             return Vec::new();
         };
         self.phones
-            .get_mut(place)
+            .get_mut(index)
             .into_iter()
             .for_each(|it| it.failures.get_or_insert_default().closed_at = now);
         let others = self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
@@ -345,8 +345,8 @@ fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
         has_any = true;
         let is_new =
             phone.name.user != 0 && !names.iter().take(count.into()).any(|it| phone.has_account(*it));
-        if let Some(place) = names.get_mut(usize::from(count)).filter(|_| is_new) {
-            (*place, count) = (phone.name, count + 1);
+        if let Some(index) = names.get_mut(usize::from(count)).filter(|_| is_new) {
+            (*index, count) = (phone.name, count + 1);
         }
         if most <= count {
             break;

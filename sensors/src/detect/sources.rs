@@ -647,9 +647,9 @@ impl Source {
         }
         let Some(chosen) = self.place_for(&asked, limit) else { return };
         self.next_user = u8::try_from(chosen.saturating_add(1) % USERS).unwrap_or_default();
-        if let Some(place) = self.users.get_mut(chosen) {
-            self.open_users += u8::from(place.step == Step::None);
-            *place = asked;
+        if let Some(index) = self.users.get_mut(chosen) {
+            self.open_users += u8::from(index.step == Step::None);
+            *index = asked;
         }
     }
 
@@ -671,13 +671,13 @@ impl Source {
             return Some(next);
         }
         let turns = (next..next.saturating_add(USERS)).map(|turn| turn % USERS);
-        let (place, held) = turns
-            .filter_map(|place| Some((place, weight(self.users.get(place)?))))
+        let (index, held) = turns
+            .filter_map(|index| Some((index, weight(self.users.get(index)?))))
             .min_by_key(|(_, held)| *held)?;
         // Requests without a response count only after the grace time, so they must not evict each
         // other.
         let weight = asked.step.weight();
-        (held < weight || (held == weight && asked.step != Step::AskedUnseen)).then_some(place)
+        (held < weight || (held == weight && asked.step != Step::AskedUnseen)).then_some(index)
     }
 
     fn note_victim(&mut self, (name, user, is_heard): (u32, u32, bool), limits: &Limits, now: u32) {
@@ -686,13 +686,13 @@ impl Source {
             known.last = now;
             return;
         }
-        let place = self.victims.iter_mut().min_by_key(|victim| {
+        let index = self.victims.iter_mut().min_by_key(|victim| {
             let is_old = oldest <= u64::from(now.saturating_sub(victim.last));
             (victim.name != 0 && !is_old, victim.has_relationship, victim.last)
         });
-        if let Some(place) = place {
-            self.open_victims += u8::from(place.name == 0 || place.has_relationship);
-            *place = Victim { name, first: now, last: now, user: user as u16, has_relationship: false, is_heard };
+        if let Some(index) = index {
+            self.open_victims += u8::from(index.name == 0 || index.has_relationship);
+            *index = Victim { name, first: now, last: now, user: user as u16, has_relationship: false, is_heard };
         }
     }
 

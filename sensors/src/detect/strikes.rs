@@ -224,8 +224,8 @@ impl Striker {
         if self.may_be_barred(&strike) {
             strike.ambiguity = Ambiguity::Barred;
         }
-        let place = self.index_for(strike)?;
-        let tracked = self.by_account.get_mut(place)?;
+        let index = self.index_for(strike)?;
+        let tracked = self.by_account.get_mut(index)?;
         if tracked.last == Timestamp::ZERO {
             // An account that gets its line late must not look as if it had just begun. At a phone's
             // port, where new ones are spared, another spelling does not make it new either.
@@ -277,11 +277,11 @@ impl Striker {
         }
         let yields =
             |tracked: &AccountFailures| !tracked.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !tracked.is_at_phone);
-        let Some((place, _)) = named.filter(|(_, tracked)| yields(tracked)).min_by_key(|(_, tracked)| tracked.last)
+        let Some((index, _)) = named.filter(|(_, tracked)| yields(tracked)).min_by_key(|(_, tracked)| tracked.last)
         else {
             return Some(self.enter(AccountFailures::new(None, strike)));
         };
-        let gone = self.by_account.swap_remove(place);
+        let gone = self.by_account.swap_remove(index);
         let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, strike) });
         let others = self.by_account.get_mut(others)?;
         others.port = others.port.filter(|_| others.port == gone.port);
@@ -291,23 +291,23 @@ impl Striker {
 
     /// The place of the line with the account of this one, which is added if there is none.
     fn enter(&mut self, new: AccountFailures) -> usize {
-        let place =
+        let index =
             self.by_account.iter().position(|tracked| tracked.account == new.account).unwrap_or(self.by_account.len());
-        if place == self.by_account.len() {
+        if index == self.by_account.len() {
             self.by_account.reserve_exact(1);
             self.by_account.push(new);
         }
-        place
+        index
     }
 
     /// The place of the line that counts the strikes of an account.
-    fn place(by_account: &[AccountFailures], account: u32) -> Option<usize> {
+    fn index(by_account: &[AccountFailures], account: u32) -> Option<usize> {
         let find = |account| by_account.iter().position(|tracked| tracked.account == account);
         find(Some(account)).or_else(|| find(None))
     }
 
     pub(super) fn pace(&self, account: u32) -> Pace {
-        let tracked = Self::place(&self.by_account, account).and_then(|place| self.by_account.get(place));
+        let tracked = Self::index(&self.by_account, account).and_then(|index| self.by_account.get(index));
         tracked.map_or(Pace::Guessing, |tracked| tracked.pace)
     }
 
@@ -337,8 +337,8 @@ impl Striker {
             let is_of_account = strike.account == account;
             let is_cleared = (strike.users == users && (is_of_account || strike.ambiguity == Ambiguity::OtherRealm))
                 || (is_registered && is_of_account);
-            let place = Self::place(by_account, strike.account).filter(|_| is_cleared);
-            place.and_then(|place| by_account.get_mut(place)).into_iter().for_each(|tracked| tracked.take_back(strike));
+            let index = Self::index(by_account, strike.account).filter(|_| is_cleared);
+            index.and_then(|index| by_account.get_mut(index)).into_iter().for_each(|tracked| tracked.take_back(strike));
             !is_cleared
         });
         self.by_account.retain(|tracked| !is_registered || tracked.account != Some(account));

@@ -56,7 +56,7 @@ const IN_USE: Duration = Duration::from_secs(86_400);
 pub(crate) struct Visibility {
     key: Key,
     /// For each place, the number of its victim from 1 on; 0 if it never had one.
-    places: Vec<u16>,
+    indexes: Vec<u16>,
     /// Grows with the places in use, which are few on most hosts.
     victims: Vec<Victim>,
     /// Index of the last victim noted, since most packets go to the same few.
@@ -72,7 +72,7 @@ pub(crate) struct Seen {
 
 impl Visibility {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, places: vec![0; PLACES], victims: Vec::new(), last: 0 }
+        Self { key, indexes: vec![0; PLACES], victims: Vec::new(), last: 0 }
     }
 
     /// Notes a request to the victim. `client` is its source, if the request shows that it is a
@@ -202,7 +202,7 @@ impl Visibility {
     /// Those at a victim's places up to the first free one, each with its index.
     fn rivals(&self, victim: IpAddr) -> impl Iterator<Item = (usize, &Victim)> {
         self.places_of(victim).map_while(|place| {
-            let index = usize::from(*self.places.get(place)?).checked_sub(1)?;
+            let index = usize::from(*self.indexes.get(place)?).checked_sub(1)?;
             Some((index, self.victims.get(index)?))
         })
     }
@@ -221,9 +221,9 @@ impl Visibility {
         if let Some((index, _)) = self.rivals(victim).find(|(_, held)| held.address == victim) {
             return Some(index);
         }
-        if let Some(free) = self.places_of(victim).find(|place| self.places.get(*place) == Some(&0)) {
+        if let Some(free) = self.places_of(victim).find(|place| self.indexes.get(*place) == Some(&0)) {
             self.victims.push(Victim::new(victim));
-            *self.places.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
+            *self.indexes.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
             return Some(self.victims.len() - 1);
         }
         let (index, _) =

@@ -106,8 +106,8 @@ impl Engine {
         // Repeated packets of a reported attack must not cost a quotation each.
         let source = captured.path.source;
         let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
-        let place = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
-        let subject = (Subject::of(source), place);
+        let flow = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
+        let subject = (Subject::of(source), flow);
         let is_news = || self.reports.should_report(subject, detection.rule, detection.evidence, captured.seen.now);
         if self.prepared.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
             let mut detection = detection.quoting(captured);
@@ -127,18 +127,18 @@ impl Engine {
     #[cold]
     pub(super) fn detection(
         &mut self,
-        place: (Path, u16),
+        flow: (Path, u16),
         detection: Detection,
         mut seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
         if detection.rule == Rule::Enumeration {
-            if self.may_be_removed_accounts(place.0, &detection, seen) {
-                return self.await_success(place, detection, seen, findings);
+            if self.may_be_removed_accounts(flow.0, &detection, seen) {
+                return self.await_success(flow, detection, seen, findings);
             }
-            seen = self.stop_waiting((place.0, Rule::Enumeration), seen);
+            seen = self.stop_waiting((flow.0, Rule::Enumeration), seen);
         }
-        self.apply_without_waiting(place, detection, seen, findings);
+        self.apply_without_waiting(flow, detection, seen, findings);
     }
 
     /// Charges a source as the rule's mode says.
@@ -185,13 +185,13 @@ impl Engine {
         self.corroborate(path.source, &mut detection);
         let spared = self.narrow(path, &mut detection, seen);
         let (sanction, seconds) = self.sanction_for(path, &detection);
-        let place = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
+        let flow = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
             path.source,
-            if let VerdictScope::Network(length) = place { length } else { Subject::OWN },
+            if let VerdictScope::Network(length) = flow { length } else { Subject::OWN },
         );
         let evidence = (detection.evidence, seconds);
-        let Some(seconds) = self.reports.verdict((subject, place), detection.rule, evidence, seen.now) else {
+        let Some(seconds) = self.reports.verdict((subject, flow), detection.rule, evidence, seen.now) else {
             return;
         };
         self.statistics.attacks += 1;

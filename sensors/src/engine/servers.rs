@@ -29,7 +29,7 @@ const MAX_SUSPICIONS: usize = 256;
 pub(super) struct Suspicion {
     sender: Sender,
     offence: OutgoingAttack,
-    place: (Path, u16),
+    flow: (Path, u16),
     detection: Detection,
     seen: PacketContext,
 }
@@ -139,7 +139,7 @@ impl Engine {
             self.suspicions.push_back(Suspicion {
                 sender,
                 offence,
-                place: (path, source_port),
+                flow: (path, source_port),
                 detection,
                 seen,
             });
@@ -149,7 +149,7 @@ impl Engine {
     /// Reports the offences that still hold after their grace time, under the server's address.
     pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
-            let Suspicion { sender, offence, place: (path, port), detection, seen } = due;
+            let Suspicion { sender, offence, flow: (path, port), detection, seen } = due;
             let Some(count) = self.outgoing.confirm((sender, offence), path, now) else { continue };
             let detection = Detection { count, ..detection };
             if sender.origin == Origin::CardOnly {
@@ -157,8 +157,8 @@ impl Engine {
                 self.note((path, port), about, (&detection, seen), findings);
             }
             self.statistics.attacks += 1;
-            let place = (Path { source: sender.address, ..path }, port);
-            findings.push(Finding::Attack(self.verdict(place, detection, (Sanction::Observe, 0), seen)));
+            let flow = (Path { source: sender.address, ..path }, port);
+            findings.push(Finding::Attack(self.verdict(flow, detection, (Sanction::Observe, 0), seen)));
         }
     }
 }

@@ -104,11 +104,11 @@ impl Engine {
     /// Says so if the list of phones was full.
     pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         if let Some(victim) = self.protected.take_crowded() {
-            let (place, detection) = (
+            let (flow, detection) = (
                 (Path { victim, ..captured.path }, 0),
                 Detection::new(Rule::Volume, AttackKind::Register, false, 1),
             );
-            self.note(place, (NoteKind::TooManyPhones, 0), (&detection, captured.seen), findings);
+            self.note(flow, (NoteKind::TooManyPhones, 0), (&detection, captured.seen), findings);
         }
     }
 
@@ -287,14 +287,14 @@ impl Engine {
     #[cold]
     pub(super) fn alarm(
         &mut self,
-        place: (Path, u16),
+        flow: (Path, u16),
         detection: &Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        if self.prepared.policy.is_on_for(detection.rule, place.0.victim) {
+        if self.prepared.policy.is_on_for(detection.rule, flow.0.victim) {
             let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
-            self.note(place, about, (detection, seen), findings);
+            self.note(flow, about, (detection, seen), findings);
         }
     }
 

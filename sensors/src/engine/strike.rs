@@ -40,7 +40,7 @@ impl<'a, 'b> Rejected<'a, 'b> {
         Self { path: captured.path, seen: captured.seen, attempt, message: Some(captured.message) }
     }
 
-    const fn place(&self) -> (Path, u16) {
+    const fn flow(&self) -> (Path, u16) {
         (self.path, self.attempt.source_port)
     }
 
@@ -96,7 +96,7 @@ impl Engine {
         {
             let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
             self.note(
-                rejected.place(),
+                rejected.flow(),
                 (NoteKind::AccountUnderAttack, attempt.account),
                 (&detection, seen),
                 findings,
@@ -119,7 +119,7 @@ impl Engine {
         if outcome.may_be_forged {
             let detection = self.detection_of(rejected, Rule::BadRegistrations);
             self.note(
-                rejected.place(),
+                rejected.flow(),
                 (NoteKind::SpoofSuspected, detection.rule as u64),
                 (&detection, seen),
                 findings,
@@ -163,7 +163,7 @@ impl Engine {
         if rejected.message.is_some() {
             let detection = self.detection_of(rejected, Rule::SlowGuessing);
             let about = (NoteKind::StaleCredential, rejected.attempt.account);
-            self.note(rejected.place(), about, (&detection, rejected.seen), findings);
+            self.note(rejected.flow(), about, (&detection, rejected.seen), findings);
         }
     }
 
@@ -175,7 +175,7 @@ impl Engine {
         (triggered, outcome): (Triggered, &Outcome),
         findings: &mut Vec<Finding>,
     ) {
-        let (Rejected { path, seen, .. }, place) = (*rejected, rejected.place());
+        let (Rejected { path, seen, .. }, flow) = (*rejected, rejected.flow());
         let Triggered { rule, evidence, count, mut scope, most } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
@@ -200,15 +200,15 @@ impl Engine {
             detection.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
         if outcome.waits {
-            return self.await_success(place, detection, seen, findings);
+            return self.await_success(flow, detection, seen, findings);
         }
         let seen = self.stop_waiting((path, rule), seen);
         let mut others =
             Vec::from_iter(outcome.other_ports.iter().map(|port| SocketAddr::new(path.source, *port)));
-        if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(place.1) {
-            others.extend(self.protected.close_phone(path, place.1, seen.now));
+        if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
+            others.extend(self.protected.close_phone(path, flow.1, seen.now));
         }
-        self.detection(place, detection.clone(), seen, findings);
+        self.detection(flow, detection.clone(), seen, findings);
         for other in others {
             let detection = Detection {
                 scope: Scope::AddressPort(other.port()),
@@ -222,7 +222,7 @@ impl Engine {
     /// The standing of an attempt's source.
     fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
         let Rejected { path, seen, attempt, .. } = *rejected;
-        let (is_known, neighbours) = (self.has_relationship(path, seen), self.neighbours(rejected.place(), seen));
+        let (is_known, neighbours) = (self.has_relationship(path, seen), self.neighbours(rejected.flow(), seen));
         SourceFacts {
             is_known,
             is_only_caller: is_known
@@ -259,7 +259,7 @@ impl Engine {
         };
         let detection = Detection { count: sources, ..self.detection_of(rejected, Rule::DistributedGuessing) };
         if is_news {
-            self.alarm(rejected.place(), &detection, seen, findings);
+            self.alarm(rejected.flow(), &detection, seen, findings);
         }
         let limit = 1 + if is_in_use { TRIES_OF_OWNERS } else { 1 };
         if outcome.failures < limit {
@@ -268,10 +268,10 @@ impl Engine {
         let detection = Detection { evidence: Evidence::Proven, ..detection };
         let may_be_start = outcome.are_first && rejected.attempt.kind == AttackKind::Register;
         if may_be_start && outcome.failures < limit * LENIENCE {
-            return self.await_success(rejected.place(), detection, seen, findings);
+            return self.await_success(rejected.flow(), detection, seen, findings);
         }
         let seen = self.stop_waiting((path, detection.rule), seen);
-        self.detection(rejected.place(), detection, seen, findings);
+        self.detection(rejected.flow(), detection, seen, findings);
     }
 
     fn detection_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Detection {

@@ -34,7 +34,7 @@ pub(super) struct Waiting {
 
 struct PendingDetection {
     due: Timestamp,
-    place: (Path, u16),
+    flow: (Path, u16),
     detection: Detection,
     seen: PacketContext,
     /// What worked from the source then.
@@ -44,7 +44,7 @@ struct PendingDetection {
 impl PendingDetection {
     /// The rules for passwords share one wait.
     fn is_about(&self, path: Path, rule: Rule) -> bool {
-        self.place.0 == path && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
+        self.flow.0 == path && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
     }
 }
 
@@ -58,8 +58,8 @@ impl Waiting {
 
     /// Drops the charges of an unblocked source.
     pub(super) fn forget(&mut self, source: IpAddr) {
-        self.for_success.retain(|pending| pending.place.0.source != source);
-        self.for_return.retain(|pending| pending.place.0.source != source);
+        self.for_success.retain(|pending| pending.flow.0.source != source);
+        self.for_return.retain(|pending| pending.flow.0.source != source);
     }
 
     pub(super) fn fill(&self) -> Fill {
@@ -72,15 +72,15 @@ impl Engine {
     /// address or its port.
     pub(super) fn await_success(
         &mut self,
-        place: (Path, u16),
+        flow: (Path, u16),
         detection: Detection,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
     ) {
-        let neighbours = self.neighbours(place, seen);
-        let mut pending = PendingDetection { due: seen.now.after(SUCCESS_WAIT), place, detection, seen, neighbours };
+        let neighbours = self.neighbours(flow, seen);
+        let mut pending = PendingDetection { due: seen.now.after(SUCCESS_WAIT), flow, detection, seen, neighbours };
         let waiting = &mut self.waiting.for_success;
-        let position = waiting.iter().position(|earlier| earlier.is_about(place.0, pending.detection.rule));
+        let position = waiting.iter().position(|earlier| earlier.is_about(flow.0, pending.detection.rule));
         let earlier = position.and_then(|position| waiting.get(position));
         if earlier.is_some_and(|earlier| LONGEST_START <= seen.now.since(earlier.seen.now)) {
             return;
@@ -88,14 +88,14 @@ impl Engine {
         if let Some(earlier) = position.and_then(|position| waiting.remove(position)) {
             pending.seen = earlier.seen;
             pending.neighbours.accounts = earlier.neighbours.accounts;
-            if earlier.place == place {
+            if earlier.flow == flow {
                 pending.neighbours.port = earlier.neighbours.port;
             }
         }
         if waiting.len() < MAX_WAITING {
             waiting.push_back(pending);
         } else {
-            self.apply_without_waiting(place, pending.detection, seen, findings);
+            self.apply_without_waiting(flow, pending.detection, seen, findings);
         }
     }
 
@@ -121,9 +121,9 @@ impl Engine {
     }
 
     /// Whether a source that is charged with a sweep is monitoring, or may yet show that it is.
-    pub(super) fn may_be_monitoring(&mut self, place: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
+    pub(super) fn may_be_monitoring(&mut self, flow: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
         let source =
-            self.sources.get(place.0.source).filter(|_| self.prepared.policy.limits.spares_monitoring);
+            self.sources.get(flow.0.source).filter(|_| self.prepared.policy.limits.spares_monitoring);
         let Some(source) = source else { return false };
         match source.monitoring() {
             Monitoring::Yes => true,
@@ -133,7 +133,7 @@ impl Engine {
                 let due = seen.now.after(Duration::from_secs(COMES_BACK.into()));
                 self.waiting.for_return.push_back(PendingDetection {
                     due,
-                    place,
+                    flow,
                     detection: detection.clone(),
                     seen,
                     neighbours: Neighbours::default(),
@@ -148,24 +148,24 @@ impl Engine {
     #[cold]
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(pending) = self.waiting.for_success.pop_front_if(|pending| pending.due <= due) {
-            let PendingDetection { place, detection, seen, neighbours: before, due: _ } = pending;
+            let PendingDetection { flow, detection, seen, neighbours: before, due: _ } = pending;
             let seen = PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen };
             // The count of a large office's accounts no longer grows, but a new gateway's port fills.
-            let after = self.neighbours(place, seen);
+            let after = self.neighbours(flow, seen);
             if after.accounts <= before.accounts && after.port <= before.port {
-                self.apply_without_waiting(place, detection, seen, findings);
+                self.apply_without_waiting(flow, detection, seen, findings);
             }
         }
         while let Some(pending) = self.waiting.for_return.pop_front_if(|pending| pending.due <= due) {
-            let PendingDetection { place, detection, seen, .. } = pending;
-            let source = self.sources.get(place.0.source);
+            let PendingDetection { flow, detection, seen, .. } = pending;
+            let source = self.sources.get(flow.0.source);
             let is_scan = source.is_some_and(|source| {
                 source.is_awaited = false;
                 source.monitoring() == Monitoring::Perhaps
             });
             if is_scan {
                 self.apply_detection(
-                    place,
+                    flow,
                     detection,
                     PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen },
                     findings,

@@ -35,14 +35,14 @@ impl Connections {
     }
 
     /// How many fit for a system with so many phones. `is_roomy`: the host has places to spare.
-    pub(super) fn places(phones: usize, is_roomy: bool) -> usize {
+    pub(super) fn capacity(phones: usize, is_roomy: bool) -> usize {
         if is_roomy { MAX_CONNECTIONS } else { MAX_CONNECTIONS.min(OWN_PLACES + 2 * phones) }
     }
 
     /// Follows what the system has sent. Only data adds a connection, since that proves it open.
-    pub(super) fn ingest(&mut self, ends: Ends, sent: Sent, places: usize, now: Timestamp) {
+    pub(super) fn ingest(&mut self, ends: Ends, sent: Sent, capacity: usize, now: Timestamp) {
         match sent {
-            Sent::Data { sequence, acknowledged } if self.len() < places || self.0.contains_key(&ends) => {
+            Sent::Data { sequence, acknowledged } if self.len() < capacity || self.0.contains_key(&ends) => {
                 self.0.insert(ends, Numbers { sequence, acknowledged, used_at: now });
             }
             Sent::Data { .. } => {}
@@ -71,8 +71,8 @@ impl Connections {
 
     /// Takes over those of a former host. Its clock may be ahead, so none counts as used after
     /// `until`.
-    pub(super) fn merge(&mut self, former: Self, places: usize, until: Timestamp) {
-        for (ends, known) in former.0.into_iter().take(places.saturating_sub(self.len())) {
+    pub(super) fn merge(&mut self, former: Self, capacity: usize, until: Timestamp) {
+        for (ends, known) in former.0.into_iter().take(capacity.saturating_sub(self.len())) {
             self.0.entry(ends).or_insert(Numbers { used_at: known.used_at.min(until), ..known });
         }
     }
@@ -82,11 +82,11 @@ impl Connections {
     pub(super) fn sweep(
         &mut self,
         (before, now): (Timestamp, Timestamp),
-        places: usize,
+        capacity: usize,
         is_phone: impl Fn(SocketAddr) -> bool,
     ) {
         self.0.retain(|_, known| before <= known.used_at && now.since(known.used_at) < SILENT_FOR);
-        if places / 8 * 7 < self.len() {
+        if capacity / 8 * 7 < self.len() {
             let others = self.0.iter().filter(|((_, peer), _)| !is_phone(*peer));
             let mut others = Vec::from_iter(others.map(|(ends, known)| (known.used_at, *ends)));
             others.sort_unstable();

@@ -91,7 +91,7 @@ impl System {
                 self.phones.await_none();
             }
         }
-        let places = Connections::places(self.phones.len(), is_roomy);
+        let places = Connections::capacity(self.phones.len(), is_roomy);
         self.connections.sweep((used_before, now), places, |peer| self.phones.has_port(peer));
     }
 }

@@ -123,7 +123,7 @@ impl System {
             }
         }
         self.ingest_peers(&peers, now);
-        let places = self.owner.map_or(0, |_| Connections::places(self.phones.len(), is_roomy));
+        let places = self.owner.map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
         for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
             self.connections.ingest(ends, sent, places, now);
         }
@@ -254,7 +254,7 @@ impl System {
     /// Those of an earlier run count as dead.
     pub(super) fn merge_connections(&mut self, former: Connections, is_same_run: bool, now: Timestamp) {
         let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
-        self.connections.merge(former, Connections::places(self.phones.len(), true), used_until);
+        self.connections.merge(former, Connections::capacity(self.phones.len(), true), used_until);
     }
 
     pub(super) fn sweep(&mut self, is_roomy: bool, now: Timestamp) {

@@ -152,9 +152,9 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
 /// Path and body of a connection's next request. Made before the measurement, whose
 /// processors it shares.
 fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
-    let block = |place: u16| {
+    let block = |index: u16| {
         let [high, low] = number.to_be_bytes();
-        let [_, last] = (iteration * events + place).to_be_bytes();
+        let [_, last] = (iteration * events + index).to_be_bytes();
         let address = Ipv4Addr::new(20, high, low, last).to_string();
         PostBlock { address, seconds: Some(BLOCK_SECONDS), note: note.to_owned(), confirm: false }
     };

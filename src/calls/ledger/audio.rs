@@ -24,7 +24,7 @@ const UNNAMED_PACKETS: u32 = 50;
 const UPLINK_PEERS: usize = 3;
 
 /// The number of a call, and the position of its leg.
-type Place = (u64, usize);
+type LegIndex = (u64, usize);
 
 /// The last reading.
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(super) struct Readings {
 }
 
 /// The legs by the ports in their SDP, and the addresses of the system.
-struct Ports<'a>(BTreeMap<u16, Vec<Place>>, &'a [IpAddr]);
+struct Ports<'a>(BTreeMap<u16, Vec<LegIndex>>, &'a [IpAddr]);
 
 impl Ledger {
     /// Takes a reading of the audio of the system with these addresses.
@@ -51,9 +51,9 @@ impl Ledger {
                 let before =
                     former.get(id).filter(|before| before.first == counts.first).copied().unwrap_or_default();
                 let span = (time(counts.first.max(before.last)), time(counts.last));
-                let place =
-                    (before.packets < counts.packets).then(|| self.place_of(&ports, (id, is_inbound), span));
-                let leg = place.flatten().and_then(|place| self.leg(place, span.1)).filter(|leg| {
+                let leg_index =
+                    (before.packets < counts.packets).then(|| self.leg_index_of(&ports, (id, is_inbound), span));
+                let leg = leg_index.flatten().and_then(|leg_index| self.leg(leg_index, span.1)).filter(|leg| {
                     !is_inbound
                         || leg.is_peer(id.source)
                         || (UNNAMED_PACKETS <= counts.packets && leg.leg_audio.arriving.packets == 0)
@@ -78,8 +78,8 @@ impl Ledger {
             let below = |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
             let ways =
                 [*id, StreamId { source: below(id.source), destination: below(id.destination), ..*id }];
-            let place = ways.iter().find_map(|way| self.place_of(ports, (way, is_inbound), (at, at)));
-            let Some(leg) = place.and_then(|place| self.leg(place, at)) else { continue };
+            let leg_index = ways.iter().find_map(|way| self.leg_index_of(ports, (way, is_inbound), (at, at)));
+            let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else { continue };
             if !is_inbound {
                 leg.leg_audio.reports.sent(head);
             } else if leg.is_peer(id.source) {
@@ -90,7 +90,7 @@ impl Ledger {
     }
 
     fn begin_reading<'a>(&mut self, addresses: &'a [IpAddr]) -> Ports<'a> {
-        let mut ports = BTreeMap::<u16, Vec<Place>>::new();
+        let mut ports = BTreeMap::<u16, Vec<LegIndex>>::new();
         self.readings.number += 1;
         for (number, call) in self.calls.iter_mut().rev() {
             let has_changed = call.legs.iter().any(|leg| leg.has_changed);
@@ -110,15 +110,15 @@ impl Ledger {
     }
 
     /// The leg that has had this way between two times.
-    fn place_of(
+    fn leg_index_of(
         &self,
         Ports(ports, addresses): &Ports<'_>,
         (id, is_inbound): (&StreamId, bool),
         (from, until): (Timestamp, Timestamp),
-    ) -> Option<Place> {
+    ) -> Option<LegIndex> {
         let (own, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
-        let fitting = ports.get(&own.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|place| {
-            let leg = self.calls.get(&place.0)?.legs.get(place.1)?;
+        let fitting = ports.get(&own.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|leg_index| {
+            let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
             let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
             // With direct media, SDP names a peer, whose last packets still come to the system.
             let is_named = leg.own.addresses.contains(&own) && !addresses.contains(&far.ip());
@@ -131,7 +131,7 @@ impl Ledger {
                     (is_in_time, leg.hop.at <= until),
                     leg.far.addresses.contains(&far),
                     leg.answered.is_some(),
-                    *place,
+                    *leg_index,
                 )
             })
         });
@@ -139,7 +139,7 @@ impl Ledger {
     }
 
     /// A leg, whose call has been active at this time.
-    fn leg(&mut self, (number, position): Place, at: Timestamp) -> Option<&mut Leg> {
+    fn leg(&mut self, (number, position): LegIndex, at: Timestamp) -> Option<&mut Leg> {
         let call = self.calls.get_mut(&number)?;
         call.active = call.active.max(at);
         call.legs.get_mut(position)
@@ -171,10 +171,10 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
     let talking = expected.iter().zip(call.legs.iter().enumerate());
     let talking =
         Vec::from_iter(talking.filter(|((span, silence), _)| span.0 < span.1 && silence.is_some()).map(
-            |((_, silence), (place, leg))| {
+            |((_, silence), (leg_index, leg))| {
                 let arriving = &leg.leg_audio.arriving;
                 let speaks = *silence == Some(AudioState::Missing) && arriving.has_speech;
-                (place, speaks, arriving.harm())
+                (leg_index, speaks, arriving.harm())
             },
         ));
     let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
@@ -183,17 +183,17 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
         let talked = expected.iter().filter(|(_, silence)| silence.is_some());
         call.unmeasured += talked.map(|((from, until), _)| until.since(*from)).max().unwrap_or_default();
     }
-    for ((place, leg), (span, silence)) in call.legs.iter_mut().enumerate().zip(expected) {
+    for ((leg_index, leg), (span, silence)) in call.legs.iter_mut().enumerate().zip(expected) {
         // A leg that is alone may get its own audio back, or a prompt, and then just be listened to.
-        let sources = || talking.iter().filter(|(other, ..)| *other != place || talking.len() == 1);
+        let sources = || talking.iter().filter(|(other, ..)| *other != leg_index || talking.len() == 1);
         let is_owed = sources()
-            .any(|(other, speaks, _)| *speaks && (*other != place || leg.leg_audio.leaving.packets == 0));
+            .any(|(other, speaks, _)| *speaks && (*other != leg_index || leg.leg_audio.leaving.packets == 0));
         let silence =
             silence.map(|own| if own == AudioState::Missing && !is_owed { AudioState::Quiet } else { own });
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
         leg.leg_audio.end_leaving(
             (span, silence),
-            source.map(|(place, _, harm)| (*place, *harm)),
+            source.map(|(leg_index, _, harm)| (*leg_index, *harm)),
             leg.is_phone,
         );
     }

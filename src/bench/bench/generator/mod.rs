@@ -132,19 +132,19 @@ struct Due {
 
 /// A place in the queue: first what is due first, then what was put in first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place {
+struct QueueKey {
     at: u64,
     number: u64,
     due: Due,
 }
 
-impl Ord for Place {
+impl Ord for QueueKey {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         (self.at, self.number).cmp(&(other.at, other.number))
     }
 }
 
-impl PartialOrd for Place {
+impl PartialOrd for QueueKey {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
@@ -172,7 +172,7 @@ impl Random {
 pub(crate) struct Generator {
     settings: Settings,
     random: Random,
-    queue: BinaryHeap<Reverse<Place>>,
+    queue: BinaryHeap<Reverse<QueueKey>>,
     /// Places given out so far.
     places: u64,
     /// Records made so far.
@@ -268,7 +268,7 @@ impl Generator {
 
     fn push(&mut self, at: u64, due: Due) {
         self.places += 1;
-        self.queue.push(Reverse(Place { at, number: self.places, due }));
+        self.queue.push(Reverse(QueueKey { at, number: self.places, due }));
     }
 
     /// Starts a conversation: an attack if attacks have less than their share.

@@ -42,7 +42,7 @@ pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
 fn is_remote(table: &[Mount], folder: &Path) -> bool {
     let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
     let holds = |mount: &&Mount| {
-        folder.starts_with(&mount.place) && (mount.place != Path::new("/") || is_share(mount))
+        folder.starts_with(&mount.mount_point) && (mount.mount_point != Path::new("/") || is_share(mount))
     };
     table.iter().rev().find(holds).is_some_and(is_share)
 }
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn a_folder_is_remote_only_while_its_share_is_mounted() {
         let table = [("/srv/my share", "nfs4"), ("/srv/my share/usb", "ext4"), ("/", "ext4")]
-            .map(|(place, kind)| Mount { place: place.into(), kind: kind.into(), ..Mount::default() });
+            .map(|(place, kind)| Mount { mount_point: place.into(), kind: kind.into(), ..Mount::default() });
         let folders = ["/srv/my share/restic", "/srv/my share/usb/restic", "/srv/my shared", "/srv"];
         assert_eq!(folders.map(|folder| is_remote(&table, Path::new(folder))), [true, false, false, false]);
     }
