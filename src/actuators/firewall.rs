@@ -38,7 +38,7 @@ use log_format::time::Timestamp;
 pub use contents::{Change, CountryNetworks, Desired};
 pub use coverage::Covered;
 pub use flows::Flows;
-pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, Shaped, TableName, Traffic, UseFastPath};
+pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, RateLimited, TableName, Traffic, UseFastPath};
 pub use netlink::NetlinkError;
 pub use nft::NftError;
 pub use notices::Notices;

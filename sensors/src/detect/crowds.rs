@@ -40,13 +40,13 @@ impl BudgetCheck<'_> {
         let is_few = count < (self.limits.minute * TOGETHER) as usize;
         may_be_start
             && CROWD <= count
-            && self.keeps_rations()
+            && self.is_within_allowances()
             && (!is_unknown_source || self.has_few_failures())
             && (self.is_at_once() || (is_few && self.keeps_longer_budgets()))
     }
 
     /// Whether no account has failed more often than a phone does at its start.
-    fn keeps_rations(&self) -> bool {
+    fn is_within_allowances(&self) -> bool {
         let mut strikes = self.striker.recent();
         // Forgotten lines that are known as such lose their own ports, which needs no wait.
         if !self.facts.is_registration || self.are_stale_devices(Span::Minute) {

@@ -5,7 +5,7 @@ use log_format::time::Timestamp;
 
 use super::Name;
 use super::meter::{Meter, Rate, seconds};
-use super::returns::{RATION, Returns};
+use super::returns::{ALLOWANCE, Returns};
 use super::strikes::{STEADY_GAP, STEADY_TRIES};
 
 /// Seconds for which a success counts.
@@ -268,7 +268,7 @@ impl Office {
         let failures =
             self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
         let spared: u32 = failures.map(|failures| failures.returns.used(seconds(now))).sum();
-        if RATION <= spared {
+        if ALLOWANCE <= spared {
             return false;
         }
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
@@ -372,7 +372,7 @@ mod tests {
             office.spares_return((0, 10_000 + iteration), name, now)
         };
         let spared = (1..1_000).filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration))).count();
-        assert_eq!(spared, RATION as usize);
+        assert_eq!(spared, ALLOWANCE as usize);
         assert!(is_spared(1_000, u64::from(LASTS) + 2_000), "the next day");
     }
 }

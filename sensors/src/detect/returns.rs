@@ -20,7 +20,7 @@ const EAGER_GAP: Duration = Duration::from_millis(900);
 const CONTACT_STANDS: u32 = 600;
 /// Refusals of an account that are spared in a day, at all its connections together: twice the
 /// default budget of a port, and one every five seconds while the old contact stands.
-pub(super) const RATION: u32 = 120;
+pub(super) const ALLOWANCE: u32 = 120;
 
 /// The refusals of a phone's account at other ports.
 #[derive(Default)]

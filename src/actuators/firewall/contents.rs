@@ -155,7 +155,8 @@ pub enum Change {
     },
     /// Ration what unknown sources send to a flooded protected address: SIP over UDP from sources
     /// that are neither allowed nor [registered](Change::ExemptRegistered).
-    Ration {
+    #[serde(rename = "Ration")]
+    RateLimit {
         /// The protected address.
         address: IpAddr,
         /// How long.

@@ -313,7 +313,7 @@ impl Kernel {
                 Change::BlockPort { .. } | Change::UnblockPorts { .. } | Change::ExemptRegistered { .. } => {
                     continue;
                 }
-                Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => continue,
+                Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => continue,
                 Change::BlockPair { .. } | Change::UnblockPair(_) => continue,
                 Change::BlockAtSystem { .. }
                 | Change::UnblockAtSystem(_)
@@ -379,7 +379,7 @@ impl Kernel {
             }
             Change::Probe { address, port, lasts } => batch.probe((address, port), lasts),
             Change::EndProbe { address, port } => batch.end_probe((address, port)),
-            Change::Ration { address, lasts } => batch.ration(address, lasts),
+            Change::RateLimit { address, lasts } => batch.rate_limit(address, lasts),
             Change::Deny(net) => batch.edit_single(net, Intent::Held { timeout: None }),
             Change::Undeny(net) => batch.edit_single(net, Intent::Absent),
             Change::BlockNet(_) | Change::UnblockNet(_) | Change::Allow(_) | Change::Disallow(_) => {}

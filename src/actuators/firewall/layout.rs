@@ -125,12 +125,13 @@ pub struct Traffic {
     /// The ports that blocks at one system close: SIP of every transport. None: nothing.
     pub system_ports: Vec<PortRange>,
     /// What each source may have only so much of.
-    pub shaped: Shaped,
+    #[serde(rename = "shaped")]
+    pub rate_limited: RateLimited,
 }
 
 /// What each source may have only so much of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Shaped {
+pub struct RateLimited {
     /// Files over TFTP.
     pub tftp: bool,
     /// Answers over DNS.
@@ -276,13 +277,13 @@ impl Traffic {
             sip_ports,
             block_ports: Vec::new(),
             closes_servers: false,
-            shaped: Shaped::default(),
+            rate_limited: RateLimited::default(),
         }
     }
 
     /// The same with its ports in order, if the kernel can take them.
     fn checked(self) -> Result<Self, LayoutError> {
-        let Self { sip_ports, block_ports, system_ports, shaped, closes_servers } = self;
+        let Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers } = self;
         let system_ports = merged_ports(&system_ports)?;
         let (sip_ports, block_ports) = (merged_ports(&sip_ports)?, merged_ports(&block_ports)?);
         if sip_ports.is_empty() || MAX_PORT_RANGES < sip_ports.len() {
@@ -292,7 +293,7 @@ impl Traffic {
         if MAX_BLOCK_PORT_RANGES < longest {
             return Err(LayoutError::BlockPortRanges(longest));
         }
-        Ok(Self { sip_ports, block_ports, system_ports, shaped, closes_servers })
+        Ok(Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers })
     }
 }
 

@@ -42,7 +42,7 @@ use super::coverage::Coverage;
 use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::partition_script::{self, PARTITIONS};
 use super::ranges::{Range, address};
-use super::sets::{Family, Holds, List, Meter, SetId, Shape};
+use super::sets::{Family, Holds, List, Meter, SetId, MeterKind};
 use super::wire::Place;
 
 /// The comment of the table: only a table that carries it is touched.
@@ -69,12 +69,12 @@ const DYNAMIC: u32 = 0x20;
 
 /// What all unknown sources together may send to one flooded address: new phones and callers still
 /// get in, if slowly.
-const UNKNOWN_SOURCE_RATE: Rationed = Rationed { a_second: 20, burst: 100 };
+const UNKNOWN_SOURCE_RATE: Rate = Rate { per_second: 20, burst: 100 };
 
 /// A rate.
-struct Rationed {
+struct Rate {
     /// Packets.
-    a_second: u32,
+    per_second: u32,
     /// Packets at once.
     burst: u32,
 }
@@ -95,10 +95,10 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let block = ports(&layout.traffic().block_ports);
     let at_systems = ports(&layout.traffic().system_ports);
     let is_awake = |list: List| layout.awake().contains(&list);
-    let is_on = |meter: &Meter| match meter.shape {
-        Shape::Tftp => layout.traffic().shaped.tftp,
-        Shape::Dns => layout.traffic().shaped.dns,
-        Shape::UnknownSources => is_awake(List::Flooded),
+    let is_on = |meter: &Meter| match meter.meter_kind {
+        MeterKind::Tftp => layout.traffic().rate_limited.tftp,
+        MeterKind::Dns => layout.traffic().rate_limited.dns,
+        MeterKind::UnknownSources => is_awake(List::Flooded),
     };
     let sets = SetId::ALL.iter().filter(|set| set.list.woken_with().is_none_or(is_awake));
     let mut rules = Vec::new();
@@ -231,23 +231,23 @@ fn count_once(repeats: &[DeviceName]) -> Option<Rule> {
 fn limit(meter: Meter, sip: &str) -> Rule {
     let name = meter.name();
     let protocol = protocol(meter.family);
-    let (port, rate) = match meter.shape {
-        Shape::Tftp => (TFTP, "10/minute burst 60 packets"),
-        Shape::Dns => (DNS, "20/second burst 100 packets"),
-        Shape::UnknownSources => return limit_unknown_sources(meter, sip),
+    let (port, rate) = match meter.meter_kind {
+        MeterKind::Tftp => (TFTP, "10/minute burst 60 packets"),
+        MeterKind::Dns => (DNS, "20/second burst 100 packets"),
+        MeterKind::UnknownSources => return limit_unknown_sources(meter, sip),
     };
-    let network = match (meter.shape, meter.family) {
-        (Shape::Tftp | Shape::UnknownSources, Family::V4) => "",
-        (Shape::Dns, Family::V4) => " & 255.255.255.240",
-        (Shape::Tftp | Shape::UnknownSources, Family::V6) => " & ffff:ffff:ffff:ffff::",
-        (Shape::Dns, Family::V6) => " & ffff:ffff:ffff:ff00::",
+    let network = match (meter.meter_kind, meter.family) {
+        (MeterKind::Tftp | MeterKind::UnknownSources, Family::V4) => "",
+        (MeterKind::Dns, Family::V4) => " & 255.255.255.240",
+        (MeterKind::Tftp | MeterKind::UnknownSources, Family::V6) => " & ffff:ffff:ffff:ffff::",
+        (MeterKind::Dns, Family::V6) => " & ffff:ffff:ffff:ff00::",
     };
     // Phones of an office that start together ask for hundreds of files: those that registered
     // lately are not limited.
     let home = SetId::new(List::Home, meter.family).name();
-    let (source, spared) = match meter.shape {
-        Shape::Tftp => (" outside home", format!("{protocol} saddr != @{home} ")),
-        Shape::Dns | Shape::UnknownSources => ("", String::new()),
+    let (source, spared) = match meter.meter_kind {
+        MeterKind::Tftp => (" outside home", format!("{protocol} saddr != @{home} ")),
+        MeterKind::Dns | MeterKind::UnknownSources => ("", String::new()),
     };
     Rule {
         comment: format!("limit {name} to {rate}{source}"),
@@ -266,11 +266,11 @@ fn limit(meter: Meter, sip: &str) -> Rule {
 fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
     let (name, protocol) = (meter.name(), protocol(meter.family));
     let [flooded, home] = [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
-    let Rationed { a_second, burst } = UNKNOWN_SOURCE_RATE;
+    let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
-        comment: format!("limit {name} {a_second}+{burst} to {}", named(sip)),
+        comment: format!("limit {name} {per_second}+{burst} to {}", named(sip)),
         statement: format!(
-            "{protocol} daddr @{flooded} udp dport {{ {sip} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {a_second}/second burst {burst} packets }} counter name \"{name}\" drop"
+            "{protocol} daddr @{flooded} udp dport {{ {sip} }} {protocol} saddr != @{home} update @{name} {{ {protocol} daddr limit rate over {per_second}/second burst {burst} packets }} counter name \"{name}\" drop"
         ),
     }
 }

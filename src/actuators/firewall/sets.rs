@@ -366,7 +366,7 @@ fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
 
 /// What there may be only so much of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum MeterKind {
     /// Files over TFTP.
     Tftp,
     /// Answers over DNS.
@@ -379,7 +379,7 @@ pub(super) enum Shape {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Meter {
     /// What it counts.
-    pub(super) shape: Shape,
+    pub(super) meter_kind: MeterKind,
     /// The family of its addresses.
     pub(super) family: Family,
 }
@@ -387,31 +387,31 @@ pub(super) struct Meter {
 impl Meter {
     /// Every one.
     pub(super) const ALL: [Self; 6] = [
-        Self { shape: Shape::Tftp, family: Family::V4 },
-        Self { shape: Shape::Tftp, family: Family::V6 },
-        Self { shape: Shape::Dns, family: Family::V4 },
-        Self { shape: Shape::Dns, family: Family::V6 },
-        Self { shape: Shape::UnknownSources, family: Family::V4 },
-        Self { shape: Shape::UnknownSources, family: Family::V6 },
+        Self { meter_kind: MeterKind::Tftp, family: Family::V4 },
+        Self { meter_kind: MeterKind::Tftp, family: Family::V6 },
+        Self { meter_kind: MeterKind::Dns, family: Family::V4 },
+        Self { meter_kind: MeterKind::Dns, family: Family::V6 },
+        Self { meter_kind: MeterKind::UnknownSources, family: Family::V4 },
+        Self { meter_kind: MeterKind::UnknownSources, family: Family::V6 },
     ];
 
     /// The set's name in the kernel; its drop counter has the same name.
     pub(super) const fn name(self) -> &'static str {
-        match (self.shape, self.family) {
-            (Shape::Tftp, Family::V4) => "tftp4",
-            (Shape::Tftp, Family::V6) => "tftp6",
-            (Shape::Dns, Family::V4) => "dns4",
-            (Shape::Dns, Family::V6) => "dns6",
-            (Shape::UnknownSources, Family::V4) => "strangers4",
-            (Shape::UnknownSources, Family::V6) => "strangers6",
+        match (self.meter_kind, self.family) {
+            (MeterKind::Tftp, Family::V4) => "tftp4",
+            (MeterKind::Tftp, Family::V6) => "tftp6",
+            (MeterKind::Dns, Family::V4) => "dns4",
+            (MeterKind::Dns, Family::V6) => "dns6",
+            (MeterKind::UnknownSources, Family::V4) => "strangers4",
+            (MeterKind::UnknownSources, Family::V6) => "strangers6",
         }
     }
 
     /// How many rates it may hold.
     pub(super) const fn size(self) -> u32 {
-        match self.shape {
-            Shape::Tftp | Shape::Dns => METER_SIZE,
-            Shape::UnknownSources => FLOODED_SIZE,
+        match self.meter_kind {
+            MeterKind::Tftp | MeterKind::Dns => METER_SIZE,
+            MeterKind::UnknownSources => FLOODED_SIZE,
         }
     }
 }

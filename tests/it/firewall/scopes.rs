@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use actuators::firewall::{Change, Desired, Firewall, Layout, Shaped, TableState, Traffic};
+use actuators::firewall::{Change, Desired, Firewall, Layout, RateLimited, TableState, Traffic};
 use log_format::event::{PortRange, Scope};
 use projections::decide::{Closed, Pair};
 use projections::plan::firewall::{AtSystem, Sparing};
@@ -199,7 +199,7 @@ fn tftp_and_dns_are_rate_limited_per_source() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall =
-            open_with(layout_with(|traffic| Traffic { shaped: Shaped { tftp: true, dns: true }, ..traffic }));
+            open_with(layout_with(|traffic| Traffic { rate_limited: RateLimited { tftp: true, dns: true }, ..traffic }));
         for (source, other, port, shaped) in [
             ("10.77.0.2", Some("10.77.0.3"), 69, "tftp4"),
             // An IPv6 /64 shares one limit, and all peers are in the same one.

@@ -69,7 +69,7 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
             let (address, lasts) = (ip(system), HOUR);
             let welcome = Change::ExemptRegistered { address: ip(phone), lasts };
             let carrier_net = format!("{carrier}/{}", if carrier.contains(':') { 128 } else { 32 });
-            let changes = [Change::Ration { address, lasts }, welcome, allow(&carrier_net)];
+            let changes = [Change::RateLimit { address, lasts }, welcome, allow(&carrier_net)];
             firewall.apply(&changes, NOW).unwrap();
             reaches_rate_limit(world, &mut firewall, stranger, set);
             let before = drops(&mut firewall, set);

@@ -35,7 +35,7 @@ impl Kernel {
         if changes.iter().any(|change| matches!(change, Change::Probe { .. })) {
             awake.insert(List::Probe);
         }
-        if changes.iter().any(|change| matches!(change, Change::Ration { .. })) {
+        if changes.iter().any(|change| matches!(change, Change::RateLimit { .. })) {
             awake.insert(List::Flooded);
         }
         if changes.iter().any(|change| matches!(change, Change::BlockPair { .. })) {
@@ -79,7 +79,7 @@ impl Batch {
     }
 
     /// Rations unknown sources at an address.
-    pub(super) fn ration(&mut self, address: IpAddr, lasts: Duration) {
+    pub(super) fn rate_limit(&mut self, address: IpAddr, lasts: Duration) {
         if let Some(timeout) = timeout(lasts) {
             self.edit(List::Flooded, address.to_canonical(), Intent::Held { timeout: Some(timeout) });
         }

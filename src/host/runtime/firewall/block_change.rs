@@ -47,7 +47,7 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
                 news.extend(site(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
             }
             Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {}
-            Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => {}
+            Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => {}
             Change::Allow(_) | Change::Disallow(_) => {}
         }
     }

@@ -92,7 +92,7 @@ impl BlockFeed {
                 Change::BlockPort { .. } | Change::UnblockPorts { .. } | Change::ExemptRegistered { .. } => {
                     None
                 }
-                Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => None,
+                Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => None,
                 Change::BlockPair { .. } | Change::UnblockPair(_) => None,
                 Change::BlockAtSystem { .. }
                 | Change::UnblockAtSystem(_)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use actuators::firewall::{Change, Refused, Shaped, Traffic};
+use actuators::firewall::{Change, Refused, RateLimited, Traffic};
 use ipnet::IpNet;
 use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
@@ -76,7 +76,7 @@ pub(crate) fn traffic(terms: &Terms, over_connections: &[PortRange]) -> Traffic 
         },
         closes_servers: *block_scope == BlockScope::Servers,
         system_ports: PROVISIONING.into_iter().fold(all_sip, without),
-        shaped: Shaped { tftp: is_blocking && *is_tftp_shaped, dns: is_blocking && *is_dns_shaped },
+        rate_limited: RateLimited { tftp: is_blocking && *is_tftp_shaped, dns: is_blocking && *is_dns_shaped },
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Ch
         }
         Change::Unblock { .. } | Change::SoftBlock { .. } | Change::ExemptRegistered { .. } => true,
         Change::BlockPort { .. } | Change::UnblockPorts { .. } => true,
-        Change::Probe { .. } | Change::EndProbe { .. } | Change::Ration { .. } => true,
+        Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => true,
         Change::BlockPair { .. } | Change::UnblockPair(_) => true,
         Change::BlockAtSystem { .. }
         | Change::UnblockAtSystem(_)

@@ -24,7 +24,7 @@ impl Rations {
         let lasts = lasts.min(LONGEST_VERDICT);
         has_room.then(|| {
             self.0.insert(address, now.after(lasts));
-            Change::Ration { address, lasts }
+            Change::RateLimit { address, lasts }
         })
     }
 
