@@ -47,7 +47,7 @@ pub use sets::PROVISIONAL_SIZE;
 pub use transaction::TransactionError;
 
 use super::xdp::FastPathState;
-use coverage::{Coverage, Names, Places};
+use coverage::{Coverage, Names, DevicePorts};
 use kernel::Kernel;
 pub use links::{Device, devices, tunnelled_bridges};
 pub(super) use links::{Link, links};
@@ -111,12 +111,12 @@ impl fmt::Display for Enforcement {
             Self::Enforcing { devices } if devices.is_empty() => {
                 f.write_str("enforcing on all received packets")
             }
-            Self::Enforcing { devices } => write!(f, "enforcing on {}", Places(devices)),
+            Self::Enforcing { devices } => write!(f, "enforcing on {}", DevicePorts(devices)),
             Self::Partial { devices, missing, left_out } => {
                 if devices.is_empty() {
                     f.write_str("not enforcing")?;
                 } else {
-                    write!(f, "enforcing on {}", Places(devices))?;
+                    write!(f, "enforcing on {}", DevicePorts(devices))?;
                 }
                 let between = if devices.is_empty() { ": " } else { "; " };
                 if !missing.is_empty() {
@@ -163,10 +163,10 @@ pub enum FirewallError {
     #[error("read the network devices")]
     Devices(#[source] std::io::Error),
     /// Reading or opening failed.
-    #[error("{doing}")]
+    #[error("{operation}")]
     Netlink {
         /// What was going on.
-        doing: &'static str,
+        operation: &'static str,
         /// Why it failed.
         #[source]
         source: NetlinkError,
@@ -189,12 +189,12 @@ pub enum FirewallError {
 
 impl FirewallError {
     /// Adds what was going on.
-    const fn netlink(doing: &'static str) -> impl Fn(NetlinkError) -> Self + Copy {
-        move |source| Self::Netlink { doing, source }
+    const fn netlink(operation: &'static str) -> impl Fn(NetlinkError) -> Self + Copy {
+        move |source| Self::Netlink { operation, source }
     }
 
-    fn not_ours(place: wire::Place<'_>) -> Self {
-        Self::NotOurs { family: place.family.name(), table: place.table.to_owned() }
+    fn not_ours(table_ref: wire::TableRef<'_>) -> Self {
+        Self::NotOurs { family: table_ref.family.name(), table: table_ref.table.to_owned() }
     }
 
     /// Whether the kernel said that this process may not.

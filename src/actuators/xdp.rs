@@ -162,21 +162,21 @@ enum State {
 
 /// What could not be done, and why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{doing}: {cause}")]
+#[error("{operation}: {cause}")]
 struct Failure {
-    doing: &'static str,
+    operation: &'static str,
     cause: String,
 }
 
 impl Failure {
     /// Keeps of an error what the kernel said: the crate's own words repeat each other.
-    fn of<E: std::error::Error>(doing: &'static str) -> impl Fn(E) -> Self + Copy {
+    fn of<E: std::error::Error>(operation: &'static str) -> impl Fn(E) -> Self + Copy {
         move |error| {
             let mut innermost: &dyn std::error::Error = &error;
             while let Some(source) = innermost.source() {
                 innermost = source;
             }
-            Self { doing, cause: innermost.to_string() }
+            Self { operation, cause: innermost.to_string() }
         }
     }
 }

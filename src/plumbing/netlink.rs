@@ -61,7 +61,7 @@ pub fn query<T>(
     request.end_message(begun);
     for _ in 0..MAX_DUMP_ATTEMPTS {
         let mut found = Vec::new();
-        let mut take = |thing: &[u8]| found.extend(read(thing));
+        let mut take = |payload: &[u8]| found.extend(read(payload));
         if query_once(protocol, request.bytes(), flags == NLM_F_DUMP, &mut take)? == Answer::Whole {
             return Ok(found);
         }
@@ -95,7 +95,7 @@ fn query_once(
                 _ if message.interrupted => return Ok(Answer::Interrupted),
                 Body::Acknowledged | Body::Done => return Ok(Answer::Whole),
                 Body::Refused(number) => return Err(io::Error::from_raw_os_error(number)),
-                Body::Thing(thing) => take(thing),
+                Body::Payload(payload) => take(payload),
             }
         }
         if !is_list {

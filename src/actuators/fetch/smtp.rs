@@ -70,12 +70,12 @@ impl Undelivered {
     }
 
     /// This message can never be sent.
-    pub fn for_good(reason: impl Display) -> Self {
+    pub fn permanent(reason: impl Display) -> Self {
         Self { setback: FailureScope::Final, ..Self::by_server(reason) }
     }
 
     /// This message waits, and others go on.
-    pub fn for_now(reason: impl Display) -> Self {
+    pub fn temporary(reason: impl Display) -> Self {
         Self { setback: FailureScope::Message, ..Self::by_server(reason) }
     }
 }
@@ -110,7 +110,7 @@ impl Fetcher {
         let from: Address =
             server.from.parse().map_err(|_| Undelivered::by_server("the sender is not an address"))?;
         let to: Address =
-            parcel.to.parse().map_err(|_| Undelivered::for_good("the recipient is not an address"))?;
+            parcel.to.parse().map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
         let body = formatted(parcel, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
@@ -127,7 +127,7 @@ impl Fetcher {
                 greeting_time.as_secs()
             ))
         };
-        accepted(timeout(greeting_time, session.hear()).await.map_err(|_| silent())??)?;
+        accepted(timeout(greeting_time, session.read_reply()).await.map_err(|_| silent())??)?;
         let mut offers = session.greet(&hello).await?;
         if server.encryption == Encryption::Starttls {
             if !offers.supports_feature(Extension::StartTls) {
@@ -154,7 +154,7 @@ impl Fetcher {
         }
         let needs_utf8 = !server.from.is_ascii() || !parcel.to.is_ascii();
         if needs_utf8 && !offers.supports_feature(Extension::SmtpUtfEight) {
-            return Err(Undelivered::for_good("the server takes only addresses of ASCII letters"));
+            return Err(Undelivered::permanent("the server takes only addresses of ASCII letters"));
         }
         let parameters = needs_utf8.then_some(MailParameter::SmtpUtfEight).into_iter().collect();
         accepted(session.say(Mail::new(Some(from), parameters)).await?)?;
@@ -274,10 +274,10 @@ impl Session<'_> {
         self.dialogue.push(format!("> {shown}"));
         self.stream.write_all(bytes).await.map_err(broke_off)?;
         self.stream.flush().await.map_err(broke_off)?;
-        self.hear().await
+        self.read_reply().await
     }
 
-    async fn hear(&mut self) -> Result<Response, Undelivered> {
+    async fn read_reply(&mut self) -> Result<Response, Undelivered> {
         let (mut limited, mut answer) = ((&mut self.stream).take(MAX_ANSWER), String::new());
         loop {
             let mut line = Vec::new();
@@ -343,7 +343,7 @@ fn formatted(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<
         .message_id(Some(format!("<{id}>")))
         .raw_header(automatic)
         .multipart(MultiPart::alternative_plain_html(letter.text(), letter.html()));
-    message.map(|message| message.formatted()).map_err(Undelivered::for_good)
+    message.map(|message| message.formatted()).map_err(Undelivered::permanent)
 }
 
 /// A body as DATA takes it: a line that begins with a dot gets another one (RFC 5321, 4.5.2).
@@ -391,7 +391,7 @@ mod tests {
         ] {
             let (mut dialogue, stream) = (Vec::new(), io::Cursor::new(sent.as_bytes().to_vec()));
             let heard =
-                Session { stream: BufReader::new(Box::new(stream)), dialogue: &mut dialogue }.hear().await;
+                Session { stream: BufReader::new(Box::new(stream)), dialogue: &mut dialogue }.read_reply().await;
             assert_eq!(heard.ok().map(|answer| u16::from(answer.code())), code, "{last_line}");
             assert_eq!(dialogue.last().unwrap(), last_line);
         }

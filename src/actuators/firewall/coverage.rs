@@ -173,9 +173,9 @@ impl<T: fmt::Display> fmt::Display for Names<'_, T> {
 }
 
 /// Devices, each with its ports.
-pub(super) struct Places<'a>(pub(super) &'a [Covered]);
+pub(super) struct DevicePorts<'a>(pub(super) &'a [Covered]);
 
-impl fmt::Display for Places<'_> {
+impl fmt::Display for DevicePorts<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut between = "";
         for Covered { device, ports } in self.0.iter().take(NAMED) {
@@ -244,7 +244,7 @@ mod tests {
     fn a_bridge_brings_its_ports_and_says_so() {
         let coverage = Coverage::of(&on(&["vmbr0"]), &hypervisor());
         assert_eq!(names(&coverage.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
-        assert_eq!(Places(&coverage.covered).to_string(), "vmbr0 and its ports eno1, tap100i0, tap101i0");
+        assert_eq!(DevicePorts(&coverage.covered).to_string(), "vmbr0 and its ports eno1, tap100i0, tap101i0");
         assert_eq!((names(&coverage.fast), names(&coverage.repeats)), (vec!["eno1"], vec!["vmbr0"]));
     }
 
@@ -264,7 +264,7 @@ mod tests {
         assert_eq!(names(&Coverage::of(&on(&["docker0"]), &links).hooked), ["docker0", "veth1"]);
         links.iter_mut().for_each(|link| link.forwards = true);
         let coverage = Coverage::of(&on(&["docker0"]), &links);
-        assert_eq!(Places(&coverage.covered).to_string(), "docker0 and its port veth1; eno2, vmbr0, vmbr0.7");
+        assert_eq!(DevicePorts(&coverage.covered).to_string(), "docker0 and its port veth1; eno2, vmbr0, vmbr0.7");
         assert_eq!(names(&coverage.hooked), ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]);
         let bridged = Coverage::of(&on(&["vmbr0"]), &links);
         assert_eq!(names(&bridged.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
@@ -302,7 +302,7 @@ mod tests {
         assert_eq!((coverage.hooked.len(), coverage.left_out.len()), (MAX_DEVICES, 305 - MAX_DEVICES));
         assert!(names(&coverage.hooked).contains(&"zuplink"));
         let every = Coverage::of(&on(&[]).everywhere(), &without_bridge(&links));
-        assert!(Places(&every.covered).to_string().ends_with(", 244 more devices"));
+        assert!(DevicePorts(&every.covered).to_string().ends_with(", 244 more devices"));
         assert!(Names(&coverage.left_out).to_string().ends_with(" and 37 more"), "{:?}", coverage.left_out);
     }
 }

@@ -12,7 +12,7 @@ use super::partition_script::is_of_partitions;
 use super::ranges::{Range, RangeEnd, Single, enclosed};
 use super::script::{self, CHAIN, MARK, TRANSLATED};
 use super::sets::SetId;
-use super::wire::{Place, Verb, attribute};
+use super::wire::{TableRef, Verb, attribute};
 
 /// How often a set is listed until no element is named twice. Resizing takes the kernel
 /// milliseconds, a listing longer.
@@ -41,9 +41,9 @@ pub(super) enum Comparison {
 }
 
 /// Whose a table is.
-pub(super) fn owner(netlink: &mut Netlink, place: Place<'_>) -> Result<Owner, NetlinkError> {
+pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
     let marked =
-        netlink.table(place, |table| parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK))?;
+        netlink.table(table_ref, |table| parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK))?;
     Ok(match marked {
         None => Owner::Nobody,
         Some(true) => Owner::Ours,
@@ -53,22 +53,22 @@ pub(super) fn owner(netlink: &mut Netlink, place: Place<'_>) -> Result<Owner, Ne
 
 /// Compares a table of ours with a layout, and with what it comes to with the devices that are
 /// there.
-pub(super) fn standing(
+pub(super) fn compare(
     netlink: &mut Netlink,
     layout: &Layout,
     (coverage, links): (&Coverage, &[Link]),
 ) -> Result<Comparison, NetlinkError> {
-    let place = place(layout);
-    let mut chains = netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
-    let mut sets = netlink.list(Verb::GetSet, place, parse::set)?;
+    let table_ref = table_ref(layout);
+    let mut chains = netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
+    let mut sets = netlink.list(Verb::GetSet, table_ref, parse::set)?;
     // These come and go, and are compared at each convergence.
     chains.retain(|chain| !is_of_partitions(&chain.name) && chain.name != TRANSLATED);
     sets.retain(|set| !is_of_partitions(&set.name));
     let counters: BTreeSet<String> = netlink
-        .list(Verb::GetObject, place, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?
+        .list(Verb::GetObject, table_ref, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?
         .into_iter()
         .collect();
-    let rules = netlink.list(Verb::GetRule, place, |rule| {
+    let rules = netlink.list(Verb::GetRule, table_ref, |rule| {
         // A rule without a comment is not ours: it counts as one with an empty comment.
         let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default();
         (rule.text(attribute::RULE_CHAIN) == Some(CHAIN)).then(|| comment.to_owned())
@@ -86,8 +86,8 @@ pub(super) fn standing(
 }
 
 /// Where the table of a layout stands.
-pub(super) fn place(layout: &Layout) -> Place<'_> {
-    Place { family: layout.family(), table: layout.table().get() }
+pub(super) fn table_ref(layout: &Layout) -> TableRef<'_> {
+    TableRef { family: layout.family(), table: layout.table().get() }
 }
 
 /// The elements of a set of single ones: how long each stays yet, if not for good.
@@ -97,12 +97,12 @@ pub(super) fn place(layout: &Layout) -> Place<'_> {
 /// so. A listing with an element twice is therefore made again.
 pub(super) fn singles(
     netlink: &mut Netlink,
-    place: Place<'_>,
+    table_ref: TableRef<'_>,
     set: SetId,
 ) -> Result<BTreeMap<Single, Option<Duration>>, NetlinkError> {
     for _ in 0..MAX_LISTINGS {
         let elements = netlink
-            .elements(place, set.name(), |list| parse::elements(list, set).collect::<Vec<_>>().into_iter())?;
+            .elements(table_ref, set.name(), |list| parse::elements(list, set).collect::<Vec<_>>().into_iter())?;
         let listed = elements.len();
         let elements = elements
             .into_iter()
@@ -118,10 +118,10 @@ pub(super) fn singles(
 /// The ranges of an interval set.
 pub(super) fn ranges(
     netlink: &mut Netlink,
-    place: Place<'_>,
+    table_ref: TableRef<'_>,
     set: SetId,
 ) -> Result<BTreeSet<Range>, NetlinkError> {
-    let ends: Vec<RangeEnd> = netlink.elements(place, set.name(), |list| {
+    let ends: Vec<RangeEnd> = netlink.elements(table_ref, set.name(), |list| {
         parse::elements(list, set).map(|element| element.end).collect::<Vec<_>>().into_iter()
     })?;
     Ok(enclosed(ends, set.family))

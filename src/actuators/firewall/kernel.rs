@@ -4,7 +4,7 @@ mod at_systems;
 mod countries;
 mod fast_path;
 mod feeds;
-mod momentary;
+mod transient;
 mod pairs;
 mod partitions;
 mod table;
@@ -26,7 +26,7 @@ use super::netlink::Netlink;
 use super::ranges::{Range, Ranges, Single, address, canonical, family, single};
 use super::sets::{Family, HOME_SIZE, Holds, List, PROVISIONAL_SIZE, SetId};
 use super::transaction::{self, Edit, Outcome, TransactionError, Want};
-use super::wire::{Place, Verb};
+use super::wire::{TableRef, Verb};
 use super::{
     Applied, Drift, DropCount, FirewallError, PROBE_LONGEST, PROVISIONAL_LONGEST, Refusal, Refused, SetFill,
     TableState, parse, script,
@@ -184,9 +184,9 @@ impl Kernel {
     pub(super) fn converge(&mut self, desired: &Desired, now: Timestamp) -> Result<Drift, FirewallError> {
         self.let_sleep(desired, now)?;
         let table = self.ensure()?;
-        let place = inspect::place(&self.layout);
+        let table_ref = inspect::table_ref(&self.layout);
         self.mirror
-            .refresh(&mut self.netlink, place, now)
+            .refresh(&mut self.netlink, table_ref, now)
             .map_err(FirewallError::netlink("read the firewall's addresses"))?;
         self.lists = Lists::of(desired);
         self.passing = Passing::of(&self.lists);
@@ -214,16 +214,16 @@ impl Kernel {
 
     /// The counters of the drop rules.
     pub(super) fn drops(&mut self) -> Result<Vec<DropCount>, FirewallError> {
-        let place = inspect::place(&self.layout);
+        let table_ref = inspect::table_ref(&self.layout);
         let mut drops = self
             .netlink
-            .list(Verb::GetObject, place, |object| {
+            .list(Verb::GetObject, table_ref, |object| {
                 let (name, packets, bytes) = parse::counter(object)?;
-                let (place, set) = script::counters().enumerate().find(|(_, counter)| *counter == name)?;
-                Some((place, DropCount { set, packets, bytes }))
+                let (table_ref, set) = script::counters().enumerate().find(|(_, counter)| *counter == name)?;
+                Some((table_ref, DropCount { set, packets, bytes }))
             })
             .map_err(FirewallError::netlink("read the firewall's counters"))?;
-        drops.sort_by_key(|(place, _)| *place);
+        drops.sort_by_key(|(table_ref, _)| *table_ref);
         Ok(drops.into_iter().map(|(_, count)| self.with_fast_path(count)).collect())
     }
 
@@ -244,26 +244,26 @@ impl Kernel {
     pub(super) fn take_out(layout: &Layout) -> Result<(), FirewallError> {
         let removing = FirewallError::netlink("remove the firewall's table");
         let mut netlink = Netlink::open().map_err(removing)?;
-        let place = inspect::place(layout);
+        let table_ref = inspect::table_ref(layout);
         // Which family it has may depend on the devices that there were.
-        let other = Place { family: place.family.other(), table: place.table };
+        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
         if inspect::owner(&mut netlink, other).map_err(removing)? == Owner::Ours {
             netlink.delete_table(other).map_err(removing)?;
         }
-        match inspect::owner(&mut netlink, place).map_err(removing)? {
+        match inspect::owner(&mut netlink, table_ref).map_err(removing)? {
             Owner::Nobody => Ok(()),
-            Owner::Foreign => Err(FirewallError::not_ours(place)),
-            Owner::Ours => netlink.delete_table(place).map_err(removing),
+            Owner::Foreign => Err(FirewallError::not_ours(table_ref)),
+            Owner::Ours => netlink.delete_table(table_ref).map_err(removing),
         }
     }
 
     /// Sends edits to the kernel and notes their outcome.
     fn settle(&mut self, edits: &[Edit], now: Timestamp) -> Result<Tally, TransactionError> {
-        let place = inspect::place(&self.layout);
-        let outcomes = match transaction::settle(&mut self.netlink, place, edits) {
+        let table_ref = inspect::table_ref(&self.layout);
+        let outcomes = match transaction::settle(&mut self.netlink, table_ref, edits) {
             Ok(outcomes) => outcomes,
             Err(error) => {
-                self.mirror.doubt();
+                self.mirror.invalidate();
                 return Err(error);
             }
         };
@@ -463,8 +463,8 @@ impl Kernel {
         ];
         let sets = wanted.map(|(list, wanted)| (SetId::new(list, family), wanted));
         for (set, wanted) in sets.into_iter().filter(|(set, _)| SetId::ALL.contains(set)) {
-            let place = inspect::place(&self.layout);
-            plan_ranges((&mut self.netlink, place), set, wanted, edits)?;
+            let table_ref = inspect::table_ref(&self.layout);
+            plan_ranges((&mut self.netlink, table_ref), set, wanted, edits)?;
         }
         Ok(())
     }
@@ -515,7 +515,7 @@ impl Kernel {
             List::SystemPorts | List::AroundPhones | List::SparedPhones => {
                 return at_systems::wanted(set, &desired.at_systems, now);
             }
-            List::Flooded => return momentary::flooded(set.family, &desired.flooded, now),
+            List::Flooded => return transient::flooded(set.family, &desired.flooded, now),
             List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&none, &none),
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
@@ -579,12 +579,12 @@ impl Tally {
 
 /// Compares an interval set with what is wanted of it.
 fn plan_ranges(
-    (netlink, place): (&mut Netlink, Place<'_>),
+    (netlink, table_ref): (&mut Netlink, TableRef<'_>),
     set: SetId,
     wanted: &Ranges,
     edits: &mut Vec<Edit>,
 ) -> Result<(), FirewallError> {
-    let held = inspect::ranges(netlink, place, set);
+    let held = inspect::ranges(netlink, table_ref, set);
     let held = held.map_err(FirewallError::netlink("read the firewall's networks"))?;
     let wanted: BTreeSet<Range> = wanted.iter().collect();
     let edit = |range: &Range, want| Edit { set, range: *range, want };

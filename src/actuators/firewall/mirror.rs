@@ -14,7 +14,7 @@ use super::netlink::{Netlink, NetlinkError};
 use super::ranges::Single;
 use super::sets::SetId;
 use super::transaction::{Edit, Outcome, Want};
-use super::wire::Place;
+use super::wire::TableRef;
 
 /// How long after its end an element may still be there: the caller's clock is not the kernel's.
 const DOUBT: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ impl Mirror {
     pub(super) fn refresh(
         &mut self,
         netlink: &mut Netlink,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         now: Timestamp,
     ) -> Result<(), NetlinkError> {
         self.forget_ended(now);
@@ -45,7 +45,7 @@ impl Mirror {
             return Ok(());
         }
         for _ in 0..MAX_READINGS {
-            self.read(netlink, place, now)?;
+            self.read(netlink, table_ref, now)?;
             let after = netlink.foreign_changes()?;
             if before == after {
                 self.known_at = Some(after);
@@ -57,7 +57,7 @@ impl Mirror {
     }
 
     /// Says that nothing is known any more.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         self.known_at = None;
     }
 
@@ -119,13 +119,13 @@ impl Mirror {
         }
     }
 
-    fn read(&mut self, netlink: &mut Netlink, place: Place<'_>, now: Timestamp) -> Result<(), NetlinkError> {
-        self.doubt();
+    fn read(&mut self, netlink: &mut Netlink, table_ref: TableRef<'_>, now: Timestamp) -> Result<(), NetlinkError> {
+        self.invalidate();
         for set in SetId::ALL {
             if !set.is_mirrored() {
                 continue;
             }
-            let held = inspect::singles(netlink, place, set)?;
+            let held = inspect::singles(netlink, table_ref, set)?;
             let ends = held.into_iter().map(|(single, left)| (single, end_after(left, now)));
             self.singles.insert(set, ends.collect());
         }

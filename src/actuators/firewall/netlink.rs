@@ -9,7 +9,7 @@ use plumbing::netlink::{Attributes, Body, Malformed, Message, Messages};
 use super::flows::Tracked;
 use super::parse::attributes_of;
 use super::sets::SetId;
-use super::wire::{Answer, ElementStep, Encoder, Place, Step, Verb, attribute};
+use super::wire::{Answer, ElementStep, Encoder, TableRef, Step, Verb, attribute};
 
 /// `NETLINK_NETFILTER`
 pub(super) const PROTOCOL: isize = 12;
@@ -127,7 +127,7 @@ impl Netlink {
     /// Changes sets in one transaction: all of it, or nothing.
     pub(super) fn transact(
         &mut self,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         steps: &[ElementStep],
     ) -> Result<Reply, NetlinkError> {
         let Some(last) = steps.len().checked_sub(1) else {
@@ -137,7 +137,7 @@ impl Netlink {
         for (at, step) in steps.iter().enumerate() {
             let answer = if at == last { Answer::Acknowledge } else { Answer::None };
             let sequence = self.next_sequence();
-            self.request.element(place, *step, sequence, answer);
+            self.request.element(table_ref, *step, sequence, answer);
         }
         match self.end_batch() {
             Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {
@@ -151,7 +151,7 @@ impl Netlink {
     /// takes all of them.
     pub(super) fn transact_many(
         &mut self,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         steps: &[(SetId, Step, Vec<u128>)],
     ) -> Result<Reply, NetlinkError> {
         if steps.is_empty() {
@@ -160,17 +160,17 @@ impl Netlink {
         let first = self.begin_batch();
         for (set, step, addresses) in steps {
             let sequence = self.next_sequence();
-            self.request.addresses(place, (*set, *step), addresses, sequence);
+            self.request.addresses(table_ref, (*set, *step), addresses, sequence);
         }
         self.end_batch()?;
         self.verdict(first, steps.len())
     }
 
     /// Deletes a table.
-    pub(super) fn delete_table(&mut self, place: Place<'_>) -> Result<(), NetlinkError> {
+    pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) -> Result<(), NetlinkError> {
         let first = self.begin_batch();
         let sequence = self.next_sequence();
-        self.request.delete_table(place, sequence);
+        self.request.delete_table(table_ref, sequence);
         self.end_batch()?;
         match self.verdict(first, 1)? {
             Reply::Committed => Ok(()),
@@ -200,11 +200,11 @@ impl Netlink {
     /// Reads one table's attributes.
     pub(super) fn table<T>(
         &mut self,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         mut read: impl FnMut(Attributes<'_>) -> T,
     ) -> Result<Option<T>, NetlinkError> {
         let mut found = None;
-        let asked = self.ask(|request, sequence| request.get_table(place, sequence), &mut |attributes| {
+        let asked = self.ask(|request, sequence| request.get_table(table_ref, sequence), &mut |attributes| {
             found = Some(read(attributes))
         });
         match asked {
@@ -215,8 +215,8 @@ impl Netlink {
     }
 
     /// Whether a set of single addresses has this one.
-    pub(super) fn has(&mut self, place: Place<'_>, element: (SetId, u128)) -> Result<bool, NetlinkError> {
-        match self.ask(|request, sequence| request.get_element(place, element, sequence), &mut |_| {}) {
+    pub(super) fn has(&mut self, table_ref: TableRef<'_>, element: (SetId, u128)) -> Result<bool, NetlinkError> {
+        match self.ask(|request, sequence| request.get_element(table_ref, element, sequence), &mut |_| {}) {
             Ok(_) => Ok(true),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
@@ -227,11 +227,11 @@ impl Netlink {
     pub(super) fn list<T>(
         &mut self,
         verb: Verb,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         mut read: impl FnMut(Attributes<'_>) -> Option<T>,
     ) -> Result<Vec<T>, NetlinkError> {
         self.listing(
-            |request, sequence| request.dump(verb, place, sequence),
+            |request, sequence| request.dump(verb, table_ref, sequence),
             |attributes, found| found.extend(read(attributes)),
         )
     }
@@ -239,13 +239,13 @@ impl Netlink {
     /// Lists the elements of a set. A set that is not there has none.
     pub(super) fn elements<T, I: Iterator<Item = T>>(
         &mut self,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         set: &str,
         mut read: impl FnMut(Attributes<'_>) -> I,
     ) -> Result<Vec<T>, NetlinkError>
 where {
         self.listing(
-            |request, sequence| request.dump_elements(place, set, sequence),
+            |request, sequence| request.dump_elements(table_ref, set, sequence),
             |attributes, found| found.extend(read(attributes)),
         )
     }
@@ -308,7 +308,7 @@ where {
                 match body {
                     Body::Acknowledged | Body::Done => return Ok(ending),
                     Body::Refused(number) => return Err(refused(number)),
-                    Body::Thing(payload) => each(attributes_of(payload)),
+                    Body::Payload(payload) => each(attributes_of(payload)),
                 }
             }
         }
@@ -351,7 +351,7 @@ where {
                     (Body::Refused(number), None) => return Err(refused(number)),
                     (Body::Refused(number), Some(step)) if step < steps => reasons.push((step, number)),
                     (Body::Acknowledged, Some(step)) if step < steps => acknowledged = true,
-                    (Body::Acknowledged | Body::Done | Body::Refused(_) | Body::Thing(_), _) => {}
+                    (Body::Acknowledged | Body::Done | Body::Refused(_) | Body::Payload(_), _) => {}
                 }
             }
         }

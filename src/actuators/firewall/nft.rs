@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(1);
 /// How often at most: 60 seconds, for a script may carry a full set of elements.
 const MAX_POLLS: u32 = 60_000;
 /// How much of its complaint is kept.
-const MAX_COMPLAINT: u64 = 2_048;
+const MAX_ERROR_OUTPUT: u64 = 2_048;
 
 /// Why a script did not run.
 #[derive(Debug, thiserror::Error)]
@@ -39,14 +39,14 @@ pub enum NftError {
     #[error("run {0}: not done after 60 seconds, ended it")]
     TooSlow(&'static str),
     /// It did not like the script, or the kernel did not.
-    #[error("run {program}: {status}: {complaint}")]
+    #[error("run {program}: {status}: {error_output}")]
     Refused {
         /// The program.
         program: &'static str,
         /// How it ended.
         status: ExitStatus,
         /// What it said.
-        complaint: String,
+        error_output: String,
     },
 }
 
@@ -72,7 +72,7 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
     if status.success() {
         return written.map_err(failed);
     }
-    Err(NftError::Refused { program, status, complaint: complaint(child) })
+    Err(NftError::Refused { program, status, error_output: error_output(child) })
 }
 
 /// What the program says of its version.
@@ -113,11 +113,11 @@ fn end(child: &mut Child) -> io::Result<()> {
 }
 
 /// The beginning of what the program said, on one line.
-fn complaint(mut child: Child) -> String {
+fn error_output(mut child: Child) -> String {
     let mut bytes = Vec::new();
     if let Some(pipe) = child.stderr.take() {
         // Half a complaint is better than none.
-        let _read = pipe.take(MAX_COMPLAINT).read_to_end(&mut bytes);
+        let _read = pipe.take(MAX_ERROR_OUTPUT).read_to_end(&mut bytes);
     }
     let text = String::from_utf8_lossy(&bytes);
     text.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -58,7 +58,7 @@ impl Notices {
 
     fn concerns_table(&self, message: &Message<'_>) -> bool {
         let is_element = [Verb::NewElement, Verb::DeleteElement].map(Verb::number).contains(&message.kind);
-        let Body::Thing(thing) = message.body else { return false };
+        let Body::Payload(thing) = message.body else { return false };
         !is_element && attributes_of(thing).text(attribute::TABLE) == Some(self.table.get())
     }
 }

@@ -43,7 +43,7 @@ use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::partition_script::{self, PARTITIONS};
 use super::ranges::{Range, address};
 use super::sets::{Family, Holds, List, Meter, SetId, MeterKind};
-use super::wire::Place;
+use super::wire::TableRef;
 
 /// The comment of the table: only a table that carries it is touched.
 pub(super) const MARK: &str = "palisade: blocked addresses";
@@ -359,8 +359,8 @@ impl Script {
     }
 
     /// Deletes a table of ours that is there.
-    pub(super) fn delete_table(&mut self, place: Place<'_>) {
-        self.line(format_args!("delete table {} {}", place.family.name(), place.table));
+    pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) {
+        self.line(format_args!("delete table {} {}", table_ref.family.name(), table_ref.table));
     }
 
     /// The table with its sets, counters and rules. What exists already and is equal keeps its

@@ -357,10 +357,10 @@ fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
         let codes = codes.chain(["known".to_owned()]);
         codes.map(|code| [4, 6].map(|version| format!("partitions_{code}{version}"))).collect()
     });
-    let place = country.map(<[u8; 2]>::from).map(|letters| {
-        letters.iter().fold(0, |place, letter| place * 26 + usize::from(letter.saturating_sub(b'A')))
+    let index = country.map(<[u8; 2]>::from).map(|letters| {
+        letters.iter().fold(0, |index, letter| index * 26 + usize::from(letter.saturating_sub(b'A')))
     });
-    let Some([v4, v6]) = place.and_then(|place| NAMES.get(place)).or(NAMES.last()) else { return "" };
+    let Some([v4, v6]) = index.and_then(|index| NAMES.get(index)).or(NAMES.last()) else { return "" };
     if family == Family::V4 { v4 } else { v6 }
 }
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::netlink::{Netlink, NetlinkError, Reply, errno};
 use super::ranges::Range;
 use super::sets::{Holds, SetId};
-use super::wire::{ElementStep, Place, Step};
+use super::wire::{ElementStep, TableRef, Step};
 
 /// Edits of one transaction: three steps of 128 bytes each stay below the 208 KiB that a socket
 /// usually sends at once. A transaction with more bytes than the socket takes is halved.
@@ -108,27 +108,27 @@ enum Form {
 /// Sends edits to the kernel; returns the outcome of each, in their order.
 pub(super) fn settle(
     netlink: &mut Netlink,
-    place: Place<'_>,
+    table_ref: TableRef<'_>,
     edits: &[Edit],
 ) -> Result<Vec<Outcome>, TransactionError> {
     let mut outcomes = Vec::with_capacity(edits.len());
     let are_ranges = edits.iter().all(|edit| edit.set.holds() == Holds::Ranges);
     for some in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
-        settle_some(netlink, place, some, &mut outcomes)?;
+        settle_some(netlink, table_ref, some, &mut outcomes)?;
     }
     Ok(outcomes)
 }
 
 fn settle_some(
     netlink: &mut Netlink,
-    place: Place<'_>,
+    table_ref: TableRef<'_>,
     edits: &[Edit],
     outcomes: &mut Vec<Outcome>,
 ) -> Result<(), TransactionError> {
     let mut forms: Vec<Form> = edits.iter().map(|edit| first_form(edit.want)).collect();
     for _ in 0..MAX_ROUNDS {
         let (steps, owners) = steps(edits, &forms);
-        match netlink.transact(place, &steps)? {
+        match netlink.transact(table_ref, &steps)? {
             Reply::Committed => {
                 outcomes.extend(forms.iter().map(|form| outcome(*form)));
                 return Ok(());
@@ -147,8 +147,8 @@ fn settle_some(
                 if left.is_empty() {
                     return Err(TransactionError::Unsettled);
                 }
-                settle_some(netlink, place, left, outcomes)?;
-                return settle_some(netlink, place, right, outcomes);
+                settle_some(netlink, table_ref, left, outcomes)?;
+                return settle_some(netlink, table_ref, right, outcomes);
             }
         }
     }

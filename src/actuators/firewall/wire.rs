@@ -152,7 +152,7 @@ const COUNTER_OBJECT: u32 = 1;
 
 /// A table in the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place<'a> {
+pub(super) struct TableRef<'a> {
     /// Its family.
     pub(super) family: TableFamily,
     /// Its name.
@@ -239,15 +239,15 @@ impl Encoder {
     /// Many single addresses that come or go, in one message within a transaction.
     pub(super) fn addresses(
         &mut self,
-        place: Place<'_>,
+        table_ref: TableRef<'_>,
         (set, step): (SetId, Step),
         addresses: &[u128],
         sequence: u32,
     ) {
         let (verb, flags, timeout) = step.message();
         let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         addresses
@@ -258,11 +258,11 @@ impl Encoder {
     }
 
     /// One change of a set, within a transaction.
-    pub(super) fn element(&mut self, place: Place<'_>, change: ElementStep, sequence: u32, answer: Answer) {
+    pub(super) fn element(&mut self, table_ref: TableRef<'_>, change: ElementStep, sequence: u32, answer: Answer) {
         let (verb, flags, timeout) = change.step.message();
         let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | flags | flag(answer), sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, change.set.name());
         if change.step == Step::Flush {
             return self.writer.end_message(begun);
@@ -281,18 +281,18 @@ impl Encoder {
     }
 
     /// Deletes a table with everything in it, within a transaction.
-    pub(super) fn delete_table(&mut self, place: Place<'_>, sequence: u32) {
+    pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
         let begun = self.writer.begin(Verb::DeleteTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(begun);
     }
 
     /// Asks for one table.
-    pub(super) fn get_table(&mut self, place: Place<'_>, sequence: u32) {
+    pub(super) fn get_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
         let begun = self.writer.begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(begun);
     }
 
@@ -305,10 +305,10 @@ impl Encoder {
 
     /// Asks for everything of a kind in a table. (The kernel lists chains of all tables of the
     /// family.)
-    pub(super) fn dump(&mut self, verb: Verb, place: Place<'_>, sequence: u32) {
+    pub(super) fn dump(&mut self, verb: Verb, table_ref: TableRef<'_>, sequence: u32) {
         let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         if verb == Verb::GetObject {
             self.writer.attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
         }
@@ -316,19 +316,19 @@ impl Encoder {
     }
 
     /// Asks for the elements of a set.
-    pub(super) fn dump_elements(&mut self, place: Place<'_>, set: &str, sequence: u32) {
+    pub(super) fn dump_elements(&mut self, table_ref: TableRef<'_>, set: &str, sequence: u32) {
         let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set);
         self.writer.end_message(begun);
     }
 
     /// Asks for one element of a set.
-    pub(super) fn get_element(&mut self, place: Place<'_>, (set, at): (SetId, u128), sequence: u32) {
+    pub(super) fn get_element(&mut self, table_ref: TableRef<'_>, (set, at): (SetId, u128), sequence: u32) {
         let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(place.family.number(), 0);
-        self.writer.text(attribute::TABLE, place.table);
+        self.generic(table_ref.family.number(), 0);
+        self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         self.set_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);

@@ -14,7 +14,7 @@ use super::{Dropped, Failure, Networks};
 pub(super) const REASONS: usize = 4;
 /// `struct hold`: an end for each reason, which of them are about ports only, and when a packet was
 /// last passed to the sensors.
-pub(super) type Words = [u64; REASONS + 2];
+pub(super) type HoldValue = [u64; REASONS + 2];
 /// For each port the reasons for which it is closed, a bit for each.
 pub(super) type Ports = [u8; 65_536];
 
@@ -27,7 +27,7 @@ pub(super) struct Maps {
 }
 
 struct FamilyMaps<A: Pod> {
-    held: HashMap<MapData, A, Words>,
+    held: HashMap<MapData, A, HoldValue>,
     allowed: LpmTrie<MapData, A, u32>,
     denied: LpmTrie<MapData, A, u32>,
 }
@@ -61,7 +61,7 @@ impl Maps {
     }
 
     /// Holds an address, or holds it in another way.
-    pub(super) fn hold(&mut self, address: IpAddr, words: Words) -> Result<Room, Failure> {
+    pub(super) fn hold(&mut self, address: IpAddr, words: HoldValue) -> Result<Room, Failure> {
         room(match address {
             IpAddr::V4(v4) => self.v4.held.insert(v4.octets(), words, 0),
             IpAddr::V6(v6) => self.v6.held.insert(v6.octets(), words, 0),
@@ -119,9 +119,9 @@ impl<A: Pod> FamilyMaps<A> {
 }
 
 fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(ebpf: &mut Ebpf, name: &str) -> Result<M, Failure> {
-    let doing = "take the fast path's maps";
-    let lacking = || Failure { doing, cause: format!("there is no {name}") };
-    M::try_from(ebpf.take_map(name).ok_or_else(lacking)?).map_err(Failure::of(doing))
+    let operation = "take the fast path's maps";
+    let lacking = || Failure { operation, cause: format!("there is no {name}") };
+    M::try_from(ebpf.take_map(name).ok_or_else(lacking)?).map_err(Failure::of(operation))
 }
 
 /// A full map is nothing unusual.
@@ -129,7 +129,7 @@ fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
     match inserted {
         Ok(()) => Ok(Room::Found),
         Err(MapError::SyscallError(error))
-            if said(&error.io_error, &[Errno::TOOBIG, Errno::NOSPC, Errno::NOMEM]) =>
+            if is_any_errno(&error.io_error, &[Errno::TOOBIG, Errno::NOSPC, Errno::NOMEM]) =>
         {
             Ok(Room::None)
         }
@@ -141,11 +141,11 @@ fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
 fn gone(removed: Result<(), MapError>) -> Result<(), Failure> {
     match removed {
         Ok(()) | Err(MapError::KeyNotFound) => Ok(()),
-        Err(MapError::SyscallError(error)) if said(&error.io_error, &[Errno::NOENT]) => Ok(()),
+        Err(MapError::SyscallError(error)) if is_any_errno(&error.io_error, &[Errno::NOENT]) => Ok(()),
         Err(error) => Err(Failure::of("remove from the fast path's maps")(error)),
     }
 }
 
-fn said(error: &std::io::Error, any: &[Errno]) -> bool {
+fn is_any_errno(error: &std::io::Error, any: &[Errno]) -> bool {
     Errno::from_io_error(error).is_some_and(|errno| any.contains(&errno))
 }

@@ -14,7 +14,7 @@ use log_format::event::PortRange;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::maps::{Maps, Ports, REASONS, Room, Words};
+use super::maps::{Maps, Ports, REASONS, Room, HoldValue};
 use super::{Attachment, Dropped, Failure, Hold, Networks, Reason, Scope, Verdict};
 use crate::firewall::{DeviceName, Link, links};
 
@@ -72,14 +72,14 @@ impl Program {
     pub(super) fn load() -> Result<Self, Failure> {
         if OBJECT.is_empty() {
             let cause = "this binary was built without clang".to_owned();
-            return Err(Failure { doing: "look for the program", cause });
+            return Err(Failure { operation: "look for the program", cause });
         }
         // Before Linux 5.11 maps count as locked memory. Who may not raise the limit need not.
         let _raised = setrlimit(Resource::Memlock, Rlimit { current: None, maximum: None });
         let loading = Failure::of("bring the program into the kernel");
         // `Ebpf::load` would read the kernel's description of its types twice.
         let mut ebpf = EbpfLoader::new().load(OBJECT).map_err(Failure::of("make the program's maps"))?;
-        let mut outcome = Err(Failure { doing: "read the program", cause: "it is not there".to_owned() });
+        let mut outcome = Err(Failure { operation: "read the program", cause: "it is not there".to_owned() });
         for name in PROGRAMS {
             outcome = xdp(&mut ebpf, name)?.load().map_err(loading).map(|()| name);
             if outcome.is_ok() {
@@ -142,7 +142,7 @@ impl Program {
         for (reason, ranges) in ports {
             for port in ranges.iter().flat_map(|range| range.first..=range.last) {
                 if let Some(reasons) = closed.get_mut(usize::from(port)) {
-                    *reasons |= 1 << place(*reason);
+                    *reasons |= 1 << slot(*reason);
                 }
             }
         }
@@ -246,7 +246,7 @@ impl Program {
             Networks::Allowed if without_room == 0 => self.hold_again(&changed),
             Networks::Allowed => {
                 let cause = format!("{without_room} find no room");
-                Err(Failure { doing: "let all allowed networks through", cause })
+                Err(Failure { operation: "let all allowed networks through", cause })
             }
         }
     }
@@ -254,7 +254,7 @@ impl Program {
     pub(super) fn dropped(&self, of: IpAddr, reason: Option<Reason>) -> Result<Dropped, Failure> {
         let reasons = u32::try_from(REASONS).unwrap_or(u32::MAX);
         let family = if of.is_ipv4() { 0 } else { reasons.saturating_add(1) };
-        let within = reason.map_or(reasons, |reason| u32::try_from(place(reason)).unwrap_or(u32::MAX));
+        let within = reason.map_or(reasons, |reason| u32::try_from(slot(reason)).unwrap_or(u32::MAX));
         self.maps.count(family.saturating_add(within))
     }
 
@@ -270,22 +270,22 @@ impl Program {
 impl Entry {
     fn hold(&mut self, hold: Hold, now: u64) {
         let Hold { address: _, reason, scope, lasts } = hold;
-        let place = place(reason);
-        if let Some(until) = self.until.get_mut(place) {
+        let slot = slot(reason);
+        if let Some(until) = self.until.get_mut(slot) {
             *until = lasts.map_or(u64::MAX, |lasts| now.saturating_add(nanoseconds(lasts)));
         }
         match scope {
-            Scope::Everything => self.ports_only &= !(1 << place),
-            Scope::ClosedPorts => self.ports_only |= 1 << place,
+            Scope::Everything => self.ports_only &= !(1 << slot),
+            Scope::ClosedPorts => self.ports_only |= 1 << slot,
         }
     }
 
     fn release(&mut self, reason: Reason) {
-        let place = place(reason);
-        if let Some(until) = self.until.get_mut(place) {
+        let slot = slot(reason);
+        if let Some(until) = self.until.get_mut(slot) {
             *until = 0;
         }
-        self.ports_only &= !(1 << place);
+        self.ports_only &= !(1 << slot);
     }
 
     fn is_close_to(&self, other: &Self) -> bool {
@@ -297,7 +297,7 @@ impl Entry {
 
     /// The next packet of a source that is only soft-blocked is passed to the sensors: it may be
     /// the proof.
-    fn words(&self, now: u64) -> Words {
+    fn words(&self, now: u64) -> HoldValue {
         let [denied, blocked, provisional, soft] = self.until;
         let shown_at = if [denied, blocked, provisional] == [0; 3] { 0 } else { now };
         [denied, blocked, provisional, soft, self.ports_only, shown_at]
@@ -323,13 +323,13 @@ fn attach(xdp: &mut Xdp, &Link { number, has_ethernet, .. }: &Link) -> Result<(X
 }
 
 fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
-    let doing = "find the program";
-    let lacking = || Failure { doing, cause: format!("there is no {name}") };
-    ebpf.program_mut(name).ok_or_else(lacking)?.try_into().map_err(Failure::of(doing))
+    let operation = "find the program";
+    let lacking = || Failure { operation, cause: format!("there is no {name}") };
+    ebpf.program_mut(name).ok_or_else(lacking)?.try_into().map_err(Failure::of(operation))
 }
 
 /// The place of a reason in the program's order.
-const fn place(reason: Reason) -> usize {
+const fn slot(reason: Reason) -> usize {
     match reason {
         Reason::Denied => 0,
         Reason::Blocked => 1,

@@ -49,7 +49,7 @@ pub enum Body<'a> {
     /// The listing is over.
     Done,
     /// A thing: the fixed structure of its protocol, then its attributes.
-    Thing(&'a [u8]),
+    Payload(&'a [u8]),
 }
 
 /// The messages of one datagram.
@@ -84,7 +84,7 @@ fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
             (0.., _) => Body::Done,
             (negative, _) => Body::Refused(negative.saturating_neg()),
         },
-        _ => Body::Thing(payload),
+        _ => Body::Payload(payload),
     };
     let interrupted = flags & DUMP_INTERRUPTED != 0;
     Ok((Message { kind, sequence, body, interrupted }, rest))

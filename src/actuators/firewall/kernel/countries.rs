@@ -27,7 +27,7 @@ pub(super) struct Countries {
 
 impl Countries {
     /// Says that nothing is known any more of what the kernel holds.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         self.known_at = None;
     }
 
@@ -66,10 +66,10 @@ impl Kernel {
         if self.countries.known_at == Some(before) {
             return Ok(());
         }
-        let place = inspect::place(&self.layout);
+        let table_ref = inspect::table_ref(&self.layout);
         let mut held = BTreeSet::new();
         for set in Family::ALL.map(|family| SetId::new(List::Countries, family)) {
-            let ranges = inspect::ranges(&mut self.netlink, place, set)?;
+            let ranges = inspect::ranges(&mut self.netlink, table_ref, set)?;
             held.extend(ranges.into_iter().map(|range| (set, range)));
         }
         // Who changes rules meanwhile is found out at the next convergence.
@@ -89,8 +89,8 @@ impl Kernel {
         if steps.is_empty() {
             return self.step_partition_countries();
         }
-        let place = inspect::place(&self.layout);
-        match super::transaction::settle(&mut self.netlink, place, &steps) {
+        let table_ref = inspect::table_ref(&self.layout);
+        match super::transaction::settle(&mut self.netlink, table_ref, &steps) {
             Ok(outcomes) => {
                 for (step, outcome) in steps.into_iter().zip(outcomes) {
                     self.countries.note(step, outcome);
@@ -98,11 +98,11 @@ impl Kernel {
             }
             // Another program removed the table: the next convergence rebuilds everything.
             Err(TransactionError::NoSet(_)) => {
-                self.countries.doubt();
+                self.countries.invalidate();
                 self.countries.steps.clear();
             }
             Err(error) => {
-                self.countries.doubt();
+                self.countries.invalidate();
                 return Err(FirewallError::Transaction(error));
             }
         }

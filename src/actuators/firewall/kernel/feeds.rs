@@ -28,11 +28,11 @@ pub(super) struct Feeds {
     /// What shall be there; `None`: whatever is there.
     wanted: Option<Arc<Dropped>>,
     /// From what to what the sets are being changed; `None`: it is not known what they hold.
-    way: Option<Way>,
+    load: Option<FeedLoad>,
 }
 
 #[derive(Debug, Default)]
-struct Way {
+struct FeedLoad {
     from: Arc<Dropped>,
     to: Arc<Dropped>,
     /// How far each list is compared.
@@ -56,16 +56,16 @@ impl Kernel {
     ) -> Result<(), FirewallError> {
         let Some(wanted) = &desired.feeds else { return Ok(()) };
         self.feeds.wanted = Some(Arc::clone(wanted));
-        let place = inspect::place(&self.layout);
+        let table_ref = inspect::table_ref(&self.layout);
         for (family, spans) in [(Family::V4, &wanted.spans_v4), (Family::V6, &wanted.spans_v6)] {
             let set = SetId::new(List::FeedNets, family);
-            plan_ranges((&mut self.netlink, place), set, &Ranges::of_spans(spans), edits)?;
+            plan_ranges((&mut self.netlink, table_ref), set, &Ranges::of_spans(spans), edits)?;
         }
-        let samples = self.feeds.way.as_ref().map(Way::samples).unwrap_or_default();
+        let samples = self.feeds.load.as_ref().map(FeedLoad::samples).unwrap_or_default();
         for sample in samples {
-            let is_there = self.netlink.has(place, sample);
+            let is_there = self.netlink.has(table_ref, sample);
             if !is_there.map_err(FirewallError::netlink("look for addresses of feeds"))? {
-                self.feeds.way = None;
+                self.feeds.load = None;
             }
         }
         Ok(())
@@ -74,10 +74,10 @@ impl Kernel {
     /// Brings some more addresses to the kernel; says whether there are more.
     pub(in super::super) fn load_feeds(&mut self) -> Result<bool, FirewallError> {
         let Some(wanted) = self.feeds.wanted.clone() else { return Ok(false) };
-        let place = inspect::place(&self.layout);
+        let table_ref = inspect::table_ref(&self.layout);
         let loading = FirewallError::netlink("empty the sets of feeds");
-        let mut way = match self.feeds.way.take() {
-            Some(way) => way,
+        let mut load = match self.feeds.load.take() {
+            Some(load) => load,
             None => {
                 // The kernel does not count a transaction that changes nothing, but this process
                 // counts its own: so there is always a change.
@@ -85,24 +85,24 @@ impl Kernel {
                     let (set, range) = (SetId::new(List::Feeds, family), Range::between(0, 0));
                     [Step::Touch, Step::Flush].map(|step| ElementStep { set, range, step })
                 });
-                if self.netlink.transact(place, &steps.collect::<Vec<_>>()).map_err(loading)?
+                if self.netlink.transact(table_ref, &steps.collect::<Vec<_>>()).map_err(loading)?
                     != Reply::Committed
                 {
                     return Ok(false); // The table is gone; the next convergence rebuilds it.
                 }
-                Way { to: Arc::clone(&wanted), ..Way::default() }
+                FeedLoad { to: Arc::clone(&wanted), ..FeedLoad::default() }
             }
         };
-        let mut steps = way.piece();
-        if steps.is_empty() && !Arc::ptr_eq(&way.to, &wanted) {
-            way = Way { from: way.to, to: wanted, ..Way::default() };
-            steps = way.piece();
+        let mut steps = load.piece();
+        if steps.is_empty() && !Arc::ptr_eq(&load.to, &wanted) {
+            load = FeedLoad { from: load.to, to: wanted, ..FeedLoad::default() };
+            steps = load.piece();
         }
         // After a failure the contents are unknown, and everything is loaded again.
         let refused = |source| TransactionError::Refused { set: "feeds", source };
-        let error = match self.netlink.transact_many(place, &steps) {
+        let error = match self.netlink.transact_many(table_ref, &steps) {
             Ok(Reply::Committed) => {
-                self.feeds.way = Some(way);
+                self.feeds.load = Some(load);
                 return Ok(!steps.is_empty());
             }
             Ok(Reply::Refused(reasons)) => {
@@ -116,7 +116,7 @@ impl Kernel {
     }
 }
 
-impl Way {
+impl FeedLoad {
     /// What is different, as far as one piece goes: what goes and what comes, of each family.
     fn piece(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
         let v4 = compare((&self.from.v4, &self.to.v4), &mut self.v4, PIECE);

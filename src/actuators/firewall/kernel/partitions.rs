@@ -35,7 +35,7 @@ pub(super) struct Partitions {
 }
 
 /// The chains and sets of partitions in the kernel.
-struct Standing {
+struct Installed {
     /// Each with the comments of its rules.
     chains: BTreeMap<String, Vec<String>>,
     sets: BTreeSet<String>,
@@ -59,8 +59,8 @@ impl Partitions {
 impl Kernel {
     /// Whether a former run has left chains of partitions.
     pub(super) fn has_partition_chains(&mut self) -> Result<bool, NetlinkError> {
-        let place = inspect::place(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
+        let table_ref = inspect::table_ref(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
         Ok(chains.iter().any(|chain| chain.name == PARTITIONS))
     }
 
@@ -101,14 +101,14 @@ impl Kernel {
         if !self.partitions.is_known || (wants_none && self.partitions.is_clean) {
             return Ok(());
         }
-        let standing =
-            self.standing_partitions().map_err(FirewallError::netlink("read the rules of partitions"))?;
-        let is_there = |country| sets_of(country).iter().all(|set| standing.sets.contains(set.name()));
+        let installed =
+            self.installed_partitions().map_err(FirewallError::netlink("read the rules of partitions"))?;
+        let is_there = |country| sets_of(country).iter().all(|set| installed.sets.contains(set.name()));
         self.partitions.loaded.retain(|country, _| is_there(*country));
         let is_loaded = |country| self.partitions.left(country) == Some(0);
         let chains =
             partition_script::chains(&self.partitions.rules, &self.layout.traffic().block_ports, is_loaded);
-        let script = self.changes_of_partitions(&chains, &standing);
+        let script = self.changes_of_partitions(&chains, &installed);
         if !script.text().is_empty() {
             nft::run(script.text())?;
             self.netlink.adopt_change();
@@ -117,7 +117,7 @@ impl Kernel {
             self.partitions.loaded.entry(*country).or_default();
         }
         // Some kernels release a chain only a moment after its last rule; the next time it goes.
-        let script = self.removals_of_partitions(&chains, &standing);
+        let script = self.removals_of_partitions(&chains, &installed);
         let is_removed = script.text().is_empty() || nft::run(script.text()).is_ok();
         if is_removed && !script.text().is_empty() {
             self.netlink.adopt_change();
@@ -139,7 +139,7 @@ impl Kernel {
             want: Want::Added { timeout: None },
         }));
         let left = unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
-        match transaction::settle(&mut self.netlink, inspect::place(&self.layout), &edits) {
+        match transaction::settle(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
             Ok(_) => *count += edits.len(),
             // Another program removed the table: the next convergence makes the sets again.
             Err(TransactionError::NoSet(_)) => {
@@ -154,13 +154,13 @@ impl Kernel {
         Ok(left)
     }
 
-    fn standing_partitions(&mut self) -> Result<Standing, NetlinkError> {
-        let place = inspect::place(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain))?;
+    fn installed_partitions(&mut self) -> Result<Installed, NetlinkError> {
+        let table_ref = inspect::table_ref(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
         let own = chains.into_iter().filter(|chain| is_of_partitions(&chain.name));
         let mut chains = BTreeMap::from_iter(own.map(|chain| (chain.name, Vec::new())));
         self.netlink
-            .list(Verb::GetRule, place, |rule| {
+            .list(Verb::GetRule, table_ref, |rule| {
                 let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default().to_owned();
                 Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
             })?
@@ -168,51 +168,51 @@ impl Kernel {
             .for_each(|(chain, comment)| {
                 _ = chains.entry(chain).and_modify(|comments| comments.push(comment))
             });
-        let sets = self.netlink.list(Verb::GetSet, place, parse::set)?.into_iter().map(|set| set.name);
-        Ok(Standing { chains, sets: sets.filter(|name| is_of_partitions(name)).collect() })
+        let sets = self.netlink.list(Verb::GetSet, table_ref, parse::set)?.into_iter().map(|set| set.name);
+        Ok(Installed { chains, sets: sets.filter(|name| is_of_partitions(name)).collect() })
     }
 
     /// One transaction that adds and rewrites, and empties the chains that are not wanted.
-    fn changes_of_partitions(&self, chains: &Chains, standing: &Standing) -> Script {
+    fn changes_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
         let (mut script, at) = (Script::new(), self.table_in_words());
         let Partitions { countries, loaded, .. } = &self.partitions;
         for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
         {
-            match standing.sets.contains(set.name()) {
+            match installed.sets.contains(set.name()) {
                 true => script.line(format_args!("flush set {at} {}", set.name())),
                 false => script.set(&self.layout, set),
             }
         }
         let hashed = chains.iter().map(|(name, rules)| (name, rules, partition_script::hash(rules)));
         let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
-            let held = standing.chains.get(*name);
+            let held = installed.chains.get(*name);
             !held.is_some_and(|held| {
                 held.len() == rules.len() && held.first().is_none_or(|first| first == hash)
             })
         }));
         let surplus =
-            standing.chains.iter().filter(|(name, rules)| !chains.contains_key(*name) && !rules.is_empty());
+            installed.chains.iter().filter(|(name, rules)| !chains.contains_key(*name) && !rules.is_empty());
         for name in changed.iter().map(|(name, ..)| *name).chain(surplus.map(|(name, _)| name)) {
-            let verb = if standing.chains.contains_key(name) { "flush" } else { "add" };
+            let verb = if installed.chains.contains_key(name) { "flush" } else { "add" };
             script.line(format_args!("{verb} chain {at} {name}"));
         }
         for (name, rules, hash) in &changed {
-            for (place, rule) in rules.iter().enumerate() {
-                let comment = if place == 0 { format!(" comment \"{hash}\"") } else { String::new() };
+            for (table_ref, rule) in rules.iter().enumerate() {
+                let comment = if table_ref == 0 { format!(" comment \"{hash}\"") } else { String::new() };
                 script.line(format_args!("add rule {at} {name} {rule}{comment}"));
             }
         }
         script
     }
 
-    fn removals_of_partitions(&self, chains: &Chains, standing: &Standing) -> Script {
+    fn removals_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
         let (mut script, at) = (Script::new(), self.table_in_words());
-        for name in standing.chains.keys().filter(|name| !chains.contains_key(*name)) {
+        for name in installed.chains.keys().filter(|name| !chains.contains_key(*name)) {
             script.line(format_args!("delete chain {at} {name}"));
         }
         let wanted = self.partitions.countries.keys().copied().flat_map(sets_of).map(SetId::name);
         let wanted = BTreeSet::from_iter(wanted);
-        for name in standing.sets.iter().filter(|name| !wanted.contains(name.as_str())) {
+        for name in installed.sets.iter().filter(|name| !wanted.contains(name.as_str())) {
             script.line(format_args!("delete set {at} {name}"));
         }
         script

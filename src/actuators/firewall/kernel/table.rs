@@ -7,7 +7,7 @@ use super::super::links::links;
 use super::super::netlink::Netlink;
 use super::super::script::{Element, Script};
 use super::super::sets::{Holds, List, SetId};
-use super::super::wire::Place;
+use super::super::wire::TableRef;
 use super::super::{FirewallError, NetlinkError, TableState, nft};
 use super::{Kernel, SHORTEST};
 
@@ -48,37 +48,37 @@ impl Kernel {
     pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         let reading = FirewallError::netlink("read the firewall's table");
-        if inspect::owner(&mut self.netlink, inspect::place(&self.layout)).map_err(reading)? != Owner::Ours {
+        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout)).map_err(reading)? != Owner::Ours {
             return Ok(false);
         }
-        let standing = inspect::standing(&mut self.netlink, &self.layout, (&self.coverage, &links));
-        Ok(standing.map_err(reading)? == Comparison::Intact)
+        let installed = inspect::compare(&mut self.netlink, &self.layout, (&self.coverage, &links));
+        Ok(installed.map_err(reading)? == Comparison::Intact)
     }
 
     fn try_ensure(&mut self) -> Result<TableState, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         self.coverage = Coverage::of(&self.layout, &links);
-        let place = inspect::place(&self.layout);
-        let other = Place { family: place.family.other(), table: place.table };
+        let table_ref = inspect::table_ref(&self.layout);
+        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
         let reading = FirewallError::netlink("read the firewall's table");
-        let owner = inspect::owner(&mut self.netlink, place).map_err(reading)?;
+        let owner = inspect::owner(&mut self.netlink, table_ref).map_err(reading)?;
         let former = inspect::owner(&mut self.netlink, other).map_err(reading)?;
-        let standing = match owner {
-            Owner::Foreign => return Err(FirewallError::not_ours(place)),
+        let installed = match owner {
+            Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
             Owner::Ours => {
                 let wanted = (&self.coverage, &links[..]);
-                Some(inspect::standing(&mut self.netlink, &self.layout, wanted).map_err(reading)?)
+                Some(inspect::compare(&mut self.netlink, &self.layout, wanted).map_err(reading)?)
             }
         };
-        if standing == Some(Comparison::Intact) && former != Owner::Ours {
+        if installed == Some(Comparison::Intact) && former != Owner::Ours {
             return Ok(TableState::Intact);
         }
-        let script = self.rebuilding(standing, former).map_err(reading)?;
-        let keeps_sets = standing == Some(Comparison::RulesDiffer) && former != Owner::Ours;
+        let script = self.rebuilding(installed, former).map_err(reading)?;
+        let keeps_sets = installed == Some(Comparison::RulesDiffer) && former != Owner::Ours;
         if !keeps_sets {
-            self.mirror.doubt();
-            self.countries.doubt();
+            self.mirror.invalidate();
+            self.countries.invalidate();
         }
         nft::run(script.text())?;
         if keeps_sets {
@@ -90,22 +90,22 @@ impl Kernel {
 
     /// One transaction that makes the table right, and carries elements over where sets have to be
     /// rebuilt.
-    fn rebuilding(&mut self, standing: Option<Comparison>, former: Owner) -> Result<Script, NetlinkError> {
+    fn rebuilding(&mut self, installed: Option<Comparison>, former: Owner) -> Result<Script, NetlinkError> {
         let Self { netlink, layout, .. } = self;
-        let place = inspect::place(layout);
-        let other = Place { family: place.family.other(), table: place.table };
+        let table_ref = inspect::table_ref(layout);
+        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
         let mut script = Script::new();
         let mut source = None;
         if former == Owner::Ours {
             script.delete_table(other);
             source = Some(other);
         }
-        match standing {
+        match installed {
             None => {}
             Some(Comparison::Intact | Comparison::RulesDiffer) => source = None,
             Some(Comparison::TableDiffers) => {
-                script.delete_table(place);
-                source = Some(place);
+                script.delete_table(table_ref);
+                source = Some(table_ref);
             }
         }
         script.build(layout, &self.coverage);
@@ -120,7 +120,7 @@ impl Kernel {
 }
 
 /// The elements of a set, to be carried to its successor.
-fn carried(netlink: &mut Netlink, from: Place<'_>, set: SetId) -> Result<Vec<Element>, NetlinkError> {
+fn carried(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Result<Vec<Element>, NetlinkError> {
     if set.holds() == Holds::Ranges {
         let ranges = inspect::ranges(netlink, from, set)?;
         return Ok(ranges.into_iter().map(|range| Element { range, timeout: None }).collect());

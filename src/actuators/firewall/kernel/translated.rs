@@ -25,8 +25,8 @@ impl Kernel {
 
     /// Removes a chain that is no longer needed, and restores one that is missing.
     pub(super) fn converge_translated(&mut self, now: Timestamp) -> Result<(), FirewallError> {
-        let place = inspect::place(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, place, |chain| parse::chain(place.table, chain));
+        let table_ref = inspect::table_ref(&self.layout);
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain));
         let chains = chains.map_err(FirewallError::netlink("read the firewall's table"))?;
         let held = chains.into_iter().find(|chain| chain.name == TRANSLATED).map(|chain| chain.devices);
         let bridges = self.translating_bridges(now);

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use super::super::sets::List;
 use super::*;
 
-const PLACE: Place<'_> = Place { family: TableFamily::Netdev, table: "palisade" };
+const TABLE_REF: TableRef<'_> = TableRef { family: TableFamily::Netdev, table: "palisade" };
 
 fn check(write: impl FnOnce(&mut Encoder), expected: &str) {
     let mut encoder = Encoder::default();
@@ -46,7 +46,7 @@ fn a_transaction_is_opened_and_committed() {
 fn a_block_is_added_with_its_time() {
     let step = add(List::Blocked, single("192.0.2.1"), Some(Duration::from_secs(60)));
     check(
-        |encoder| encoder.element(PLACE, step, 9, Answer::Acknowledge),
+        |encoder| encoder.element(TABLE_REF, step, 9, Answer::Acknowledge),
         "54000000 0c0a0506 09000000 00000000            # length 84, NEWSETELEM, request + ack + excl + create
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -65,7 +65,7 @@ fn a_block_is_removed_by_its_address_alone() {
         step: Step::Remove,
     };
     check(
-        |encoder| encoder.element(PLACE, step, 1, Answer::None),
+        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
         "50000000 0e0a0100 01000000 00000000            # length 80, DELSETELEM, request
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -84,7 +84,7 @@ fn a_touch_names_no_time_and_is_not_exclusive() {
         step: Step::Touch,
     };
     check(
-        |encoder| encoder.element(PLACE, step, 1, Answer::None),
+        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
         "44000000 0c0a0104 01000000 00000000            # length 68, NEWSETELEM, request + create
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -106,14 +106,14 @@ fn the_generation_is_asked_for_without_a_table() {
 fn the_largest_transaction_fits_into_one_sending() {
     const SENDING: usize = 212_992 - 32;
     let table = "t".repeat(32);
-    let place = Place { family: TableFamily::Netdev, table: &table };
+    let table_ref = TableRef { family: TableFamily::Netdev, table: &table };
     let set = SetId::new(List::Provisional, Family::V6);
     let mut encoder = Encoder::default();
     encoder.begin_batch(0);
     for _ in 0..super::super::transaction::MAX_EDITS {
         for step in [Step::Touch, Step::Remove, Step::Add { timeout: Some(Duration::MAX) }] {
             let step = ElementStep { set, range: single("2001:db8::1"), step };
-            encoder.element(place, step, 0, Answer::None);
+            encoder.element(table_ref, step, 0, Answer::None);
         }
     }
     encoder.end_batch(0);
@@ -124,7 +124,7 @@ fn the_largest_transaction_fits_into_one_sending() {
 fn a_network_is_two_ends_in_one_message() {
     let step = add(List::DeniedNets, Range::between(0x0a00_0000, 0x0aff_ffff), None);
     check(
-        |encoder| encoder.element(PLACE, step, 1, Answer::None),
+        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
         "64000000 0c0a0106 01000000 00000000            # length 100, NEWSETELEM
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -139,7 +139,7 @@ fn a_network_is_two_ends_in_one_message() {
 #[test]
 fn a_listing_names_its_table_and_set() {
     check(
-        |encoder| encoder.dump_elements(PLACE, "soft4", 3),
+        |encoder| encoder.dump_elements(TABLE_REF, "soft4", 3),
         "30000000 0d0a0103 03000000 00000000            # length 48, GETSETELEM, request + dump
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -150,7 +150,7 @@ fn a_listing_names_its_table_and_set() {
 #[test]
 fn counters_are_asked_for_by_their_type() {
     check(
-        |encoder| encoder.dump(Verb::GetObject, PLACE, 3),
+        |encoder| encoder.dump(Verb::GetObject, TABLE_REF, 3),
         "2c000000 130a0103 03000000 00000000            # length 44, GETOBJ, request + dump
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -161,7 +161,7 @@ fn counters_are_asked_for_by_their_type() {
 #[test]
 fn a_table_is_deleted_by_its_name() {
     check(
-        |encoder| encoder.delete_table(PLACE, 3),
+        |encoder| encoder.delete_table(TABLE_REF, 3),
         "24000000 020a0500 03000000 00000000            # length 36, DELTABLE, request + ack
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade",

@@ -129,11 +129,11 @@ impl Notifier {
         let mut context = self.render_context(message).await?;
         let Some(to) = &message.to else {
             let incident = incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
-            let incident = incident.ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))?;
+            let incident = incident.ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))?;
             return self.post_again(&incident, message.attempts).await;
         };
         if let Some(sealed) = encrypted_login_link(&context) {
-            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(Undelivered::for_now)?);
+            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(Undelivered::temporary)?);
         }
         let rendered = self.render_mail(message, &context)?;
         let server = self.mail_server()?;
@@ -158,7 +158,7 @@ impl Notifier {
         };
         let (server, at) = (self.mail_server()?, message.at);
         let rendered = Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
-        let rendered = rendered.ok_or_else(|| Undelivered::for_good("the mail has no alert"))?;
+        let rendered = rendered.ok_or_else(|| Undelivered::permanent("the mail has no alert"))?;
         let id = self.message_id(at, &message.alert.id);
         let options = MailDeliveryOptions { to, id, at, within: DIRECT_MAIL_TIMEOUT };
         self.send_over_smtp(&server, options, &rendered, &mut Vec::new()).await
@@ -183,7 +183,7 @@ impl Notifier {
                 "the cluster has no webhook; set one with `palisade settings webhook URL`",
             ));
         }
-        let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::for_good)?;
+        let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::permanent)?;
         let url = self.vault.whole_url(None, &settings.webhook, settings.sealed_webhook).await;
         let url = url.map_err(Undelivered::by_server)?;
         let posted = self.fetcher().post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT).await;
@@ -258,7 +258,7 @@ impl Notifier {
         if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
             writer = writer.only_watching();
         }
-        writer.render(message, context).ok_or_else(|| Undelivered::for_good(ERASED_DATA_REASON))
+        writer.render(message, context).ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))
     }
 
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
@@ -283,7 +283,7 @@ impl Notifier {
         });
         read.await
             .unwrap_or_else(|error| Err(error.into()))
-            .map_err(|error| Undelivered::for_now(format!("{error:#}")))
+            .map_err(|error| Undelivered::temporary(format!("{error:#}")))
     }
 }
 

@@ -41,13 +41,13 @@ pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Unde
             Undelivered { retry_after: Some(until.since(now)), ..Undelivered::by_server(said) }
         }
         (StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNPROCESSABLE_ENTITY, _) => {
-            Undelivered::for_good(format!("{said}; check the webhook's form"))
+            Undelivered::permanent(format!("{said}; check the webhook's form"))
         }
         (StatusCode::NOT_FOUND | StatusCode::GONE, _) => Undelivered {
             retry_after: (ATTEMPTS_IN_ORDER <= attempt).then_some(GONE_PAUSE),
             ..Undelivered::by_server(format!("{said}; check the webhook's URL"))
         },
-        (StatusCode::INTERNAL_SERVER_ERROR, _) if ATTEMPTS_IN_ORDER <= attempt => Undelivered::for_now(said),
+        (StatusCode::INTERNAL_SERVER_ERROR, _) if ATTEMPTS_IN_ORDER <= attempt => Undelivered::temporary(said),
         _ => Undelivered::by_server(said),
     }
 }

@@ -21,7 +21,7 @@ impl Kernel {
         let mut awake = BTreeSet::new();
         for set in SetId::ALL {
             let Some(list) = set.list.woken_with() else { continue };
-            let held = inspect::singles(&mut self.netlink, inspect::place(&self.layout), set);
+            let held = inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
             awake.extend((!held.map_err(reading)?.is_empty()).then_some(list));
         }
         awake.extend(self.has_partition_chains().map_err(reading)?.then_some(List::PartlyBlocked));
