@@ -8,7 +8,7 @@ use api_types::compute::{AccountFailure, FailingAccount};
 use log_format::time::Timestamp;
 use sensors::signalling::Signal;
 
-use crate::sentences;
+use crate::explanations;
 
 /// The most contacts that are remembered.
 const MAX_PHONES: usize = 20_000;
@@ -154,7 +154,7 @@ impl Accounts {
                 count,
                 since: own.since.into(),
                 last: own.hop.at.into(),
-                detail: sentences::of_account(&cause).to_owned(),
+                detail: explanations::of_account(&cause).to_owned(),
                 cause,
                 stranger: unknown_source,
                 blocked: false,

@@ -5,7 +5,7 @@ use api_types::compute::{AudioState as State, Blame, CallFinding, CallFindingCod
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::rating::{Harm, cost_of_delay};
+use crate::rating::{Degradation, cost_of_delay};
 use crate::timeline::{MIN_PACKETS, Span, Timeline, Worst};
 use crate::{rounded, second};
 
@@ -65,7 +65,7 @@ fn silence(call: &Call) -> Option<Verdict> {
         call.answered().filter(move |(other, leg)| *other != index && lasts(leg))
     };
     if let Some((index, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
-        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.leg_audio.astray?.get(end)?.to_string()));
+        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.leg_audio.misdirected?.get(end)?.to_string()));
         return Some((
             side(call, leg),
             CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, index, span) },
@@ -98,14 +98,14 @@ fn impairment(call: &Call) -> Option<Verdict> {
         call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|own| (index, leg, own)));
     let bad = Vec::from_iter(
         directions
-            .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_harm(), trip)),
+            .filter(|(.., (own, _))| MIN_PACKETS <= own.packets && own.grade.is_bad(own.worst_degradation(), trip)),
     );
-    let harmed = bad.iter().filter(|(.., (own, _))| cost_of_delay(trip) < own.grade.cost(own.worst_harm()));
+    let harmed = bad.iter().filter(|(.., (own, _))| cost_of_delay(trip) < own.grade.cost(own.worst_degradation()));
     let traces =
         Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, (*index, leg), *is_inbound)));
     let worst = |origin| {
         let own = traces.iter().filter(|trace| trace.origin == origin);
-        own.max_by(|one, other| one.worst.harm.percent().total_cmp(&other.worst.harm.percent()))
+        own.max_by(|one, other| one.worst.degradation.percent().total_cmp(&other.worst.degradation.percent()))
     };
     let inside = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
     // Pressure is common on a busy host. These two are evidence by themselves.
@@ -122,11 +122,11 @@ fn impairment(call: &Call) -> Option<Verdict> {
 
 fn trace<'a>(call: &'a Call, (index, leg): (usize, &'a Leg), is_inbound: bool) -> Trace<'a> {
     let (left, reported) = (leg.leg_audio.leaving.worst, leg.leg_audio.leaving.worst_reported);
-    let source = left.source.filter(|(_, arrived)| explains(*arrived, left.harm));
+    let source = left.source.filter(|(_, arrived)| explains(*arrived, left.degradation));
     let (origin, (index, leg), worst) =
         match source.and_then(|(index, _)| Some((index, call.legs.get(index)?))) {
             _ if is_inbound => (Origin::BeforeArrival, (index, leg), leg.leg_audio.arriving.worst),
-            _ if 2.0 * left.harm.percent() + ON_THE_WAY_PERCENT <= reported.harm.percent() => {
+            _ if 2.0 * left.degradation.percent() + ON_THE_WAY_PERCENT <= reported.degradation.percent() => {
                 (Origin::OnTheWayOut, (index, leg), reported)
             }
             Some(source) => (Origin::BeforeArrival, source, source.1.leg_audio.arriving.worst),
@@ -139,8 +139,8 @@ fn figures(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<
     let timeline =
         if *origin == Origin::BeforeArrival { &leg.leg_audio.arriving } else { &leg.leg_audio.leaving };
     CallFinding {
-        loss_percent: rounded(worst.harm.missed_percent(), 1),
-        jitter_ms: rounded(worst.harm.jitter_ms, 1),
+        loss_percent: rounded(worst.degradation.missed_percent(), 1),
+        jitter_ms: rounded(worst.degradation.jitter_ms, 1),
         ..finding(call, code, *index, timeline.around(worst.span))
     }
 }
@@ -148,7 +148,7 @@ fn figures(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<
 fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict {
     let has_rival = all.iter().filter(|other| other.origin == Origin::BeforeArrival).any(|other| {
         other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
-            && worst.worst.harm.percent() < 3.0 * other.worst.harm.percent()
+            && worst.worst.degradation.percent() < 3.0 * other.worst.degradation.percent()
     });
     let (blame, code) = if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
         (Blame::Uplink, Code::ManyArriveBad)
@@ -189,7 +189,7 @@ fn delayed(call: &Call) -> Option<Verdict> {
 }
 
 /// A system that numbers packets again turns their loss into jitter.
-fn explains(arrived: Harm, left: Harm) -> bool {
+fn explains(arrived: Degradation, left: Degradation) -> bool {
     left.missed_percent() <= 1.5 * arrived.missed_percent() + 1.0
         && left.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0
 }

@@ -11,7 +11,7 @@ use sensors::signalling::{Signal, Transport};
 
 use crate::leg::Leg;
 use crate::timeline::MIN_PACKETS;
-use crate::{blame, failure, index, second, sentences};
+use crate::{blame, failure, index, second, explanations};
 
 /// The most legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
@@ -174,7 +174,7 @@ impl Call {
     fn mos(&self) -> Option<f64> {
         let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
-        heard.map(|(own, _)| own.grade.mos(own.worst_harm(), self.round_trip_ms())).reduce(f64::min)
+        heard.map(|(own, _)| own.grade.mos(own.worst_degradation(), self.round_trip_ms())).reduce(f64::min)
     }
 
     /// Whether audio was counted for at least half of the time since the answer.
@@ -264,7 +264,7 @@ impl Call {
             server: None,
             system: first.hop.system.ip().to_string(),
         };
-        record.detail = sentences::of_call(&record);
+        record.detail = explanations::of_call(&record);
         record
     }
 }

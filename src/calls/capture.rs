@@ -108,7 +108,7 @@ impl CapturedCalls {
         mark_bad_uplink(self.systems.values_mut().map(|(_, ledger)| ledger));
         self.counters.retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);
         self.read_at = next;
-        self.systems.values_mut().flat_map(|(_, ledger)| ledger.harvest(next).ended).collect()
+        self.systems.values_mut().flat_map(|(_, ledger)| ledger.pending_records(next).ended).collect()
     }
 
     /// The remaining calls, as they stand at the end of the file.
@@ -116,7 +116,7 @@ impl CapturedCalls {
         let mut ended = self.read(self.now);
         for (_, ledger) in self.systems.values_mut() {
             ledger.interrupt(Timestamp::MAX);
-            ended.extend(ledger.harvest(self.now).ended);
+            ended.extend(ledger.pending_records(self.now).ended);
         }
         ended
     }

@@ -14,10 +14,10 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{Files, Folder, Kind, Store, create};
-use crate::{Harvest, Search, failure, from_micros};
+use crate::{PendingRecords, Search, failure, from_micros};
 
 /// The most lacks of a folder. The oldest is forgotten.
-const MAX_LACKS: usize = 16;
+const MAX_GAPS: usize = 16;
 
 /// The summaries that a store has of one system. Times are microseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct Part<Bytes = Vec<u8>> {
 
 /// A time whose calls lie only on a host that a server has left, in microseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lack {
+pub struct MissingCalls {
     /// That host.
     pub host: HostId,
     /// Its last copy; 0 if none is known.
@@ -121,20 +121,20 @@ impl Store {
     }
 
     /// What former hosts have not handed over.
-    pub fn lacks(&self, folder: &Folder) -> &[Lack] {
-        self.folders.get(folder).map_or(&[], |files| &files.losses.lacks)
+    pub fn gaps(&self, folder: &Folder) -> &[MissingCalls] {
+        self.folders.get(folder).map_or(&[], |files| &files.losses.gaps)
     }
 
     /// Changes that, and saves it if it differs.
-    pub fn change_lacks(&mut self, folder: &Folder, change: impl FnOnce(&mut Vec<Lack>)) -> io::Result<()> {
-        let mut lacks = self.lacks(folder).to_vec();
-        change(&mut lacks);
-        lacks.drain(..lacks.len().saturating_sub(MAX_LACKS));
-        if lacks == self.lacks(folder) {
+    pub fn change_gaps(&mut self, folder: &Folder, change: impl FnOnce(&mut Vec<MissingCalls>)) -> io::Result<()> {
+        let mut gaps = self.gaps(folder).to_vec();
+        change(&mut gaps);
+        gaps.drain(..gaps.len().saturating_sub(MAX_GAPS));
+        if gaps == self.gaps(folder) {
             return Ok(());
         }
         let files = self.files(folder);
-        files.losses.lacks = lacks;
+        files.losses.gaps = gaps;
         files.save_losses()
     }
 
@@ -146,15 +146,15 @@ impl Store {
         retention: CallRetention,
         now: Timestamp,
     ) -> io::Result<()> {
-        let is_due = |lack: &Lack| lack.host == lost && lack.open_since != 0;
-        let Some(lack) = self.lacks(folder).iter().copied().rfind(is_due) else { return Ok(()) };
-        let open = Search::new(self, folder, retention, now).unended(lack.open_since).into_iter();
+        let is_due = |gap: &MissingCalls| gap.host == lost && gap.open_since != 0;
+        let Some(gap) = self.gaps(folder).iter().copied().rfind(is_due) else { return Ok(()) };
+        let open = Search::new(self, folder, retention, now).unended(gap.open_since).into_iter();
         let began_there =
-            open.filter(|call| crate::index::time_of(&call.id).is_some_and(|at| at <= lack.since));
-        let ended = began_there.map(|call| failure::cut(call, Some(from_micros(lack.since)))).collect();
-        self.add(folder, &Harvest { ended, ..Harvest::default() }, now)?;
-        self.change_lacks(folder, |lacks| {
-            lacks.iter_mut().filter(|own| is_due(own)).for_each(|own| own.open_since = 0)
+            open.filter(|call| crate::index::time_of(&call.id).is_some_and(|at| at <= gap.since));
+        let ended = began_there.map(|call| failure::cut(call, Some(from_micros(gap.since)))).collect();
+        self.add(folder, &PendingRecords { ended, ..PendingRecords::default() }, now)?;
+        self.change_gaps(folder, |gaps| {
+            gaps.iter_mut().filter(|own| is_due(own)).for_each(|own| own.open_since = 0)
         })
     }
 }

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::{second, sentences};
+use crate::{second, explanations};
 
 /// A peer that is there responds within this time.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
@@ -79,6 +79,6 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
     call.seconds += if call.status.is_some() { further } else { 0 };
     (call.state, call.failure) =
         (CallState::Dropped, Some(CallFailure { code: Code::Cut, ..CallFailure::default() }));
-    call.detail = sentences::of_call(&call);
+    call.detail = explanations::of_call(&call);
     call
 }

@@ -33,7 +33,7 @@ const RECENT_FOR: Duration = Duration::from_secs(3);
 
 /// What a ledger has for the store.
 #[derive(Debug, Default)]
-pub struct Harvest {
+pub struct PendingRecords {
     /// The calls that are over.
     pub ended: Vec<CallRecord>,
     /// First records of calls that go on.
@@ -60,7 +60,7 @@ pub struct Ledger {
     recent: (VecDeque<(u32, Timestamp)>, BTreeMap<u32, Timestamp>),
     readings: audio::Readings,
     pub(crate) diversions: Diversions,
-    harvest: Harvest,
+    pending_records: PendingRecords,
 }
 
 impl Ledger {
@@ -87,12 +87,12 @@ impl Ledger {
             self.make_room();
         }
         if let Some(account) = self.follow(&signal) {
-            return self.harvest.of_calls.push(traced(signal, account));
+            return self.pending_records.of_calls.push(traced(signal, account));
         }
         let user = if signal.is_peers_request() && !is_registration { &signal.from } else { &signal.to };
         let account = if is_registration { None } else { self.accounts.of(signal.hop.peer, user) };
         let account = account.unwrap_or(user).to_owned();
-        self.harvest.of_accounts.push(traced(signal, account));
+        self.pending_records.of_accounts.push(traced(signal, account));
     }
 
     fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
@@ -169,7 +169,7 @@ impl Ledger {
         for (_, call) in self.calls.extract_if(.., |_, call| is_over(call)) {
             call.legs.iter().for_each(|leg| _ = self.by_call_id.remove(&leg.call_id));
             self.open_legs -= call.legs.len();
-            self.harvest.ended.push(call.record(None));
+            self.pending_records.ended.push(call.record(None));
         }
     }
 
@@ -180,10 +180,10 @@ impl Ledger {
 
     /// The same for all calls, since their server has gone to another host.
     pub fn cut(&mut self) {
-        let earlier = self.harvest.ended.len();
+        let earlier = self.pending_records.ended.len();
         self.interrupt(Timestamp::MAX);
-        let open = self.harvest.ended.split_off(earlier);
-        self.harvest.ended.extend(open.into_iter().map(|call| failure::cut(call, None)));
+        let open = self.pending_records.ended.split_off(earlier);
+        self.pending_records.ended.extend(open.into_iter().map(|call| failure::cut(call, None)));
     }
 
     /// When the oldest call began that has a first record, and no last one yet.
@@ -192,16 +192,16 @@ impl Ledger {
     }
 
     /// What is new since the last call.
-    pub fn harvest(&mut self, now: Timestamp) -> Harvest {
+    pub fn pending_records(&mut self, now: Timestamp) -> PendingRecords {
         self.accounts.forget_old(now);
         self.close(|call| call.is_over(now));
         for call in self.calls.values_mut() {
             if !call.is_announced && ANNOUNCED_AFTER <= now.since(call.began) && !call.has_ended() {
                 call.is_announced = true;
-                self.harvest.announced.push(call.record(None));
+                self.pending_records.announced.push(call.record(None));
             }
         }
-        std::mem::take(&mut self.harvest)
+        std::mem::take(&mut self.pending_records)
     }
 
     pub(crate) fn legs_of_calls(&mut self) -> impl Iterator<Item = &mut [Leg]> {

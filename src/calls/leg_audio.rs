@@ -7,11 +7,11 @@ use engine_protocol::audio::{ReportHead, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 use sensors::signalling::Codec;
 
-use crate::rating::{Grade, Harm};
+use crate::rating::{Grade, Degradation};
 use crate::rtcp::Reports;
 use crate::second;
 use crate::stream::Stream;
-use crate::timeline::{MIN_PACKETS, Setting, Span, Timeline};
+use crate::timeline::{MIN_PACKETS, ReadingContext, Span, Timeline};
 
 /// The most streams of one direction.
 const MAX_STREAMS: usize = 6;
@@ -32,7 +32,7 @@ pub(crate) struct LegAudio {
     /// Where the peer has last both sent and received.
     symmetric: Option<SocketAddr>,
     /// The last time that audio went astray: where to, and where the peer's came from.
-    pub(crate) astray: Option<[SocketAddr; 2]>,
+    pub(crate) misdirected: Option<[SocketAddr; 2]>,
     /// The readings at which it arrived with trouble, and those at which most audio of the host did.
     pub(crate) troubled: u32,
     pub(crate) troubled_with_others: u32,
@@ -54,14 +54,14 @@ impl LegAudio {
         // Streams beyond the bound count towards the last one of their direction.
         let own = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
         let Some(stream) = own.max_by_key(|stream| is_it(stream)) else { return };
-        let growth = stream.grow((id, reading), [before, now], codec);
+        let delta = stream.grow((id, reading), [before, now], codec);
         if !Stream::is_audio(now.payload_type, codec) {
-            return stream.total = stream.total.plus(growth.tally);
+            return stream.total = stream.total.plus(delta.tally);
         }
         let (timeline, peer) =
             if is_inbound { (&mut self.arriving, id.source) } else { (&mut self.leaving, id.destination) };
         let mark = id.ssrc ^ u32::from(peer.port());
-        stream.total = stream.total.plus(timeline.count(mark, peer, growth));
+        stream.total = stream.total.plus(timeline.count(mark, peer, delta));
         (timeline.grade, timeline.is_in_silence) = (Grade::of(&stream.codec), now.is_in_silence);
         self.sent = if is_inbound { self.sent } else { Some((id.ssrc, stream.clock_rate)) };
     }
@@ -83,7 +83,7 @@ impl LegAudio {
 
     /// Ends a reading for what arrives. `silence` is what a lack of packets means.
     pub(crate) fn end_arriving(&mut self, span: Span, silence: Option<State>) {
-        self.arriving.end_reading(Setting { span, silence, is_astray: false, source: None }, true);
+        self.arriving.end_reading(ReadingContext { span, silence, is_misdirected: false, source: None }, true);
         self.troubled += u32::from(self.arrives_troubled());
     }
 
@@ -91,29 +91,29 @@ impl LegAudio {
     pub(crate) fn end_leaving(
         &mut self,
         (span, silence): (Span, Option<State>),
-        source: Option<(usize, Harm)>,
+        source: Option<(usize, Degradation)>,
         is_phone: bool,
     ) {
         let ends = self.leaving.peer.zip(self.arriving.peer).filter(|_| self.leaving.is_flowing());
         self.symmetric = ends.filter(|(to, from)| to == from).map(|(to, _)| to).or(self.symmetric);
         // A carrier may receive at another address than it sends from.
-        let astray = ends.filter(|(to, from)| {
+        let misdirected = ends.filter(|(to, from)| {
             let is_behind_nat = is_private(to.ip()) && !is_private(from.ip());
             to != from && !self.leaving.is_heard && (is_phone || is_behind_nat || self.symmetric == Some(*to))
         });
         // Without packets from the peer, nothing says where it is now.
-        let is_still_astray =
+        let is_still_misdirected =
             self.leaving.stretches.last().is_some_and(|last| last.state == State::Misdirected);
-        let astray =
-            astray.filter(|_| self.arriving.has_flowed || (is_still_astray && self.arriving.is_in_silence));
-        self.astray = astray.map(<[_; 2]>::from).or(self.astray);
-        self.leaving.end_reading(Setting { span, silence, is_astray: astray.is_some(), source }, false);
+        let misdirected =
+            misdirected.filter(|_| self.arriving.has_flowed || (is_still_misdirected && self.arriving.is_in_silence));
+        self.misdirected = misdirected.map(<[_; 2]>::from).or(self.misdirected);
+        self.leaving.end_reading(ReadingContext { span, silence, is_misdirected: misdirected.is_some(), source }, false);
     }
 
     pub(crate) fn arrives_troubled(&self) -> bool {
         let is_troubled =
-            |harm: Harm| TROUBLE_PERCENT <= harm.missed_percent() || TROUBLE_JITTER_MS <= harm.jitter_ms;
-        self.arriving.has_flowed && is_troubled(self.arriving.harm())
+            |degradation: Degradation| TROUBLE_PERCENT <= degradation.missed_percent() || TROUBLE_JITTER_MS <= degradation.jitter_ms;
+        self.arriving.has_flowed && is_troubled(self.arriving.degradation())
     }
 
     /// Both timelines, each with whether it is inbound.
@@ -129,7 +129,7 @@ impl LegAudio {
     ) -> (Vec<AudioStream>, Vec<AudioStretch>) {
         let streams = self.streams.iter().map(|stream| {
             let timeline = if stream.is_inbound { &self.arriving } else { &self.leaving };
-            stream.shown(timeline.grade.mos(timeline.worst_harm(), round_trip_ms), round_trip_ms)
+            stream.shown(timeline.grade.mos(timeline.worst_degradation(), round_trip_ms), round_trip_ms)
         });
         let stretches = self.directions().into_iter().flat_map(|(timeline, inbound)| {
             timeline.stretches.iter().map(move |own| AudioStretch {

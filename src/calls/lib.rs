@@ -20,7 +20,7 @@ mod leg;
 mod rating;
 mod rtcp;
 mod search;
-mod sentences;
+mod explanations;
 mod store;
 mod stream;
 mod test_call;
@@ -32,12 +32,12 @@ mod trend;
 
 pub use accounts::Accounts;
 pub use capture::CapturedCalls;
-pub use copies::{Held, Lack, Part};
-pub use ledger::{Harvest, Ledger, bound_together, mark_bad_uplink};
+pub use copies::{Held, MissingCalls, Part};
+pub use ledger::{PendingRecords, Ledger, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
 pub use test_call::rate_test_call;
-pub use tolls::{TollNews, TollTerms, Tolls};
+pub use tolls::{TollActions, TollPolicy, Tolls};
 pub use trend::{Streak, Trend};
 
 fn rounded(number: f64, decimals: i32) -> f64 {

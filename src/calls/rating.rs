@@ -48,9 +48,9 @@ impl Tally {
     }
 
     /// The harm of these counts by themselves.
-    pub(crate) fn harm(self) -> Harm {
+    pub(crate) fn degradation(self) -> Degradation {
         let percent = |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
-        Harm {
+        Degradation {
             lost_percent: percent(self.lost()),
             late_percent: percent(self.late),
             jitter_ms: self.variation as f64 / self.packets.max(1) as f64 / 1_000.0,
@@ -60,15 +60,15 @@ impl Tally {
     }
 
     /// Their harm as a part of a stretch, of which they fill this time.
-    pub(crate) fn harm_in(self, time: Duration) -> Harm {
+    pub(crate) fn degradation_in(self, time: Duration) -> Degradation {
         let weight = time.div_duration_f64(STRETCH).min(self.expected as f64 / WHOLE_PACKETS);
-        Harm { weight: weight.min(1.0), ..self.harm() }
+        Degradation { weight: weight.min(1.0), ..self.degradation() }
     }
 }
 
 /// What has happened to audio on its way.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Harm {
+pub(crate) struct Degradation {
     pub(crate) lost_percent: f64,
     pub(crate) late_percent: f64,
     pub(crate) jitter_ms: f64,
@@ -78,7 +78,7 @@ pub(crate) struct Harm {
     pub(crate) weight: f64,
 }
 
-impl Harm {
+impl Degradation {
     /// The packets that were seen to be lost or too late.
     pub(crate) fn missed_percent(self) -> f64 {
         (self.lost_percent + self.late_percent).min(100.0)
@@ -108,19 +108,19 @@ impl Grade {
     }
 
     /// What the harm takes from the rating.
-    pub(crate) fn cost(self, harm: Harm) -> f64 {
-        let (Self(codec, robustness), percent) = (self, harm.percent());
-        let burst_ratio = (harm.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
+    pub(crate) fn cost(self, degradation: Degradation) -> f64 {
+        let (Self(codec, robustness), percent) = (self, degradation.percent());
+        let burst_ratio = (degradation.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
         (95.0 - codec) * percent / (percent / burst_ratio + robustness)
     }
 
-    pub(crate) fn mos(self, harm: Harm, round_trip_ms: f64) -> f64 {
-        let rating = (BEST_RATING - self.0 - self.cost(harm) - cost_of_delay(round_trip_ms)).max(0.0);
+    pub(crate) fn mos(self, degradation: Degradation, round_trip_ms: f64) -> f64 {
+        let rating = (BEST_RATING - self.0 - self.cost(degradation) - cost_of_delay(round_trip_ms)).max(0.0);
         rounded((1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating)).max(1.0), 2)
     }
 
-    pub(crate) fn is_bad(self, harm: Harm, round_trip_ms: f64) -> bool {
-        BAD_BELOW < (100.0 * (self.mos(Harm::default(), 0.0) - self.mos(harm, round_trip_ms))).round()
+    pub(crate) fn is_bad(self, degradation: Degradation, round_trip_ms: f64) -> bool {
+        BAD_BELOW < (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms))).round()
     }
 }
 

@@ -61,8 +61,8 @@ impl Search {
             registrations_until: within(losses.registrations_until, Kind::OfAccounts),
             skipped_at: within(losses.skipped_at, Kind::Summaries),
             skipped: losses.skipped,
-            lacks: losses
-                .lacks
+            gaps: losses
+                .gaps
                 .iter()
                 .filter(|own| within(own.until, Kind::Summaries) != 0)
                 .copied()

@@ -14,8 +14,8 @@ use log_format::event::CallRetention;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::copies::Lack;
-use crate::ledger::Harvest;
+use crate::copies::MissingCalls;
+use crate::ledger::PendingRecords;
 use crate::{index, micros};
 
 pub(crate) const DAY_MICROS: u64 = 24 * 3_600_000_000;
@@ -92,7 +92,8 @@ pub struct Losses {
     /// When the last of them came.
     pub skipped_at: u64,
     /// What former hosts of a server have not handed over.
-    pub lacks: Vec<Lack>,
+    #[serde(rename = "lacks")]
+    pub gaps: Vec<MissingCalls>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -226,15 +227,15 @@ impl Store {
     }
 
     /// Writes records.
-    pub fn add(&mut self, folder: &Folder, harvest: &Harvest, now: Timestamp) -> io::Result<()> {
+    pub fn add(&mut self, folder: &Folder, pending_records: &PendingRecords, now: Timestamp) -> io::Result<()> {
         let place = (micros(now), SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE));
-        for (calls, is_last) in [(&harvest.announced, false), (&harvest.ended, true)] {
+        for (calls, is_last) in [(&pending_records.announced, false), (&pending_records.ended, true)] {
             for block in calls.chunks(BLOCK_RECORDS) {
                 let keys = Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
                 self.files(folder).append(Kind::Summaries, block, &keys, place)?;
             }
         }
-        for (messages, kind) in [(&harvest.of_calls, Kind::OfCalls), (&harvest.of_accounts, Kind::OfAccounts)]
+        for (messages, kind) in [(&pending_records.of_calls, Kind::OfCalls), (&pending_records.of_accounts, Kind::OfAccounts)]
         {
             for block in messages.chunks(BLOCK_RECORDS) {
                 self.files(folder).append(kind, block, &[index::keys_of_messages(block)], place)?;

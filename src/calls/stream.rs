@@ -26,7 +26,7 @@ const STATIC_TYPES: [(u8, &str); 9] = [
 ];
 
 /// What a stream has had between two readings.
-pub(crate) struct Growth {
+pub(crate) struct StreamDelta {
     pub(crate) tally: Tally,
     /// Whether it has come back after a pause.
     pub(crate) has_returned: bool,
@@ -62,7 +62,7 @@ impl Stream {
         (id, reading): (StreamId, u64),
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
-    ) -> Growth {
+    ) -> StreamDelta {
         let fixed =
             STATIC_TYPES.iter().find(|(kind, _)| *kind == now.payload_type).map(|(_, name)| (*name, 8_000));
         let (name, rate) =
@@ -89,13 +89,13 @@ impl Stream {
         self.most_jitter = self.most_jitter.max(timing(now).map(|timing| timing.most_jitter));
         let has_returned =
             last.is_some_and(|(at, _, own)| own + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last);
-        Growth { tally, has_returned }
+        StreamDelta { tally, has_returned }
     }
 
     /// `worst_mos` is that of its direction.
     pub(crate) fn shown(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
         let (total, count) = (self.total, |count: u64| u32::try_from(count).unwrap_or(u32::MAX));
-        let mos = Grade::of(&self.codec).mos(total.harm(), round_trip_ms);
+        let mos = Grade::of(&self.codec).mos(total.degradation(), round_trip_ms);
         AudioStream {
             inbound: self.is_inbound,
             source: self.id.source.to_string(),
@@ -107,9 +107,9 @@ impl Stream {
             duplicates: count(total.duplicates),
             bursts: count(total.bursts.min(total.lost())),
             late: count(total.late),
-            loss_percent: rounded(total.harm().lost_percent, 2),
+            loss_percent: rounded(total.degradation().lost_percent, 2),
             jitter_ms: self.most_jitter.map(|jitter| rounded(f64::from(jitter) / 16_000.0, 3)),
-            mean_jitter_ms: self.most_jitter.map(|_| rounded(total.harm().jitter_ms, 3)),
+            mean_jitter_ms: self.most_jitter.map(|_| rounded(total.degradation().jitter_ms, 3)),
             mos,
             worst_mos: worst_mos.min(mos),
         }

@@ -15,7 +15,7 @@ pub fn rate_test_call(call: TestCall) -> TestCall {
         variation: packets * u64::from(call.jitter_micros),
         ..Tally::default()
     };
-    let score = Grade::default().mos(tally.harm(), 0.0);
+    let score = Grade::default().mos(tally.degradation(), 0.0);
     TestCall { mos: (0 < packets).then(|| (score * 100.0).round() as u16), ..call }
 }
 

@@ -366,9 +366,9 @@ fn an_account_fails_until_it_registers() {
 
 #[test]
 fn a_challenged_and_refused_call_is_one_call() {
-    let harvest = ledger_after("INVITE", &["401", "404"]).harvest(at(60_000));
-    let [call] = &harvest.ended[..] else { panic!("{harvest:?}") };
-    assert_eq!((call.status, &call.state, harvest.of_calls.len()), (Some(404), &CallState::Failed, 4));
+    let pending_records = ledger_after("INVITE", &["401", "404"]).pending_records(at(60_000));
+    let [call] = &pending_records.ended[..] else { panic!("{pending_records:?}") };
+    assert_eq!((call.status, &call.state, pending_records.of_calls.len()), (Some(404), &CallState::Failed, 4));
     assert_eq!(call.detail, "Refused by the telephone system with 404: no such number, or no route to it.");
 }
 

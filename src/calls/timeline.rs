@@ -8,9 +8,9 @@ use std::time::Duration;
 use api_types::compute::AudioState as State;
 use log_format::time::Timestamp;
 
-use crate::rating::{Grade, Harm, STRETCH, Tally};
+use crate::rating::{Grade, Degradation, STRETCH, Tally};
 use crate::rtcp::Report;
-use crate::stream::Growth;
+use crate::stream::StreamDelta;
 
 /// The most stretches. Beyond that, the shortest harmless ones join their neighbours.
 const MAX_STRETCHES: usize = 24;
@@ -55,15 +55,15 @@ impl Stretch {
 /// The worst ten seconds so far.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Worst {
-    pub(crate) harm: Harm,
+    pub(crate) degradation: Degradation,
     pub(crate) span: Span,
     /// For audio that leaves: the leg whose audio has arrived worst in that time, and how.
-    pub(crate) source: Option<(usize, Harm)>,
+    pub(crate) source: Option<(usize, Degradation)>,
 }
 
 /// What the present reading has counted.
 #[derive(Default)]
-struct Present {
+struct CurrentReading {
     tally: Tally,
     /// The sum of the marks of its streams.
     streams: u32,
@@ -72,13 +72,13 @@ struct Present {
 }
 
 /// What is known around a direction at the end of a reading.
-pub(crate) struct Setting {
+pub(crate) struct ReadingContext {
     pub(crate) span: Span,
     /// What a lack of packets means; `None` before the answer.
     pub(crate) silence: Option<State>,
     /// Whether packets go to another address than the peer's.
-    pub(crate) is_astray: bool,
-    pub(crate) source: Option<(usize, Harm)>,
+    pub(crate) is_misdirected: bool,
+    pub(crate) source: Option<(usize, Degradation)>,
 }
 
 #[derive(Default)]
@@ -98,7 +98,7 @@ pub(crate) struct Timeline {
     pub(crate) has_speech: bool,
     /// Whether the peer's last report has shown that audio reaches it.
     pub(crate) is_heard: bool,
-    present: Present,
+    current: CurrentReading,
     recent: VecDeque<(Span, Tally)>,
     /// With the loss and the jitter of each.
     reports: VecDeque<(Span, (f64, f64))>,
@@ -125,25 +125,25 @@ impl Timeline {
         &mut self,
         mark: u32,
         peer: SocketAddr,
-        Growth { tally, has_returned }: Growth,
+        StreamDelta { tally, has_returned }: StreamDelta,
     ) -> Tally {
         let is_excused = has_returned && (self.unsettled != 0 || self.flowed.0 != mark);
-        if self.present.tally.packets < tally.packets {
+        if self.current.tally.packets < tally.packets {
             self.peer = Some(peer);
         }
-        self.present.tally = self.present.tally.plus(tally);
-        self.present.streams = self.present.streams.wrapping_add(mark);
-        self.present.has_returned |= has_returned;
+        self.current.tally = self.current.tally.plus(tally);
+        self.current.streams = self.current.streams.wrapping_add(mark);
+        self.current.has_returned |= has_returned;
         let without_loss = Tally { expected: tally.expected - tally.lost(), bursts: 0, ..tally };
         if is_excused { without_loss } else { tally }
     }
 
     pub(crate) const fn is_flowing(&self) -> bool {
-        self.present.tally.packets != 0
+        self.current.tally.packets != 0
     }
 
     pub(crate) const fn report(&mut self, report: Report) {
-        self.present.report = Some(report);
+        self.current.report = Some(report);
     }
 
     /// Notes that the sender has chosen its present silence.
@@ -158,57 +158,57 @@ impl Timeline {
     }
 
     /// `is_inbound`: a peer may stop and go on with its next sequence number, as in a mute.
-    pub(crate) fn end_reading(&mut self, setting: Setting, is_inbound: bool) {
-        let (present, span) = (std::mem::take(&mut self.present), setting.span);
-        self.has_flowed = present.tally.packets != 0;
-        self.has_speech = SPEECH_PACKETS <= present.tally.packets && !self.is_in_silence;
+    pub(crate) fn end_reading(&mut self, context: ReadingContext, is_inbound: bool) {
+        let (current, span) = (std::mem::take(&mut self.current), context.span);
+        self.has_flowed = current.tally.packets != 0;
+        self.has_speech = SPEECH_PACKETS <= current.tally.packets && !self.is_in_silence;
         if span.1 <= span.0 {
             return;
         }
         if self.has_flowed {
-            self.flow(&present, &setting, is_inbound);
-        } else if let Some(state) = setting.silence {
+            self.flow(&current, &context, is_inbound);
+        } else if let Some(state) = context.silence {
             let state = if self.is_in_silence && state == State::Missing { State::Quiet } else { state };
             self.push(Stretch { span, state, peer: None });
         }
-        present.report.into_iter().for_each(|report| self.take_report(report, span.1));
+        current.report.into_iter().for_each(|report| self.take_report(report, span.1));
     }
 
-    fn flow(&mut self, present: &Present, setting: &Setting, is_inbound: bool) {
-        let (tally, (from, until)) = (present.tally, setting.span);
-        let (streams, last_flow) = std::mem::replace(&mut self.flowed, (present.streams, until));
-        if streams != present.streams {
+    fn flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
+        let (tally, (from, until)) = (current.tally, context.span);
+        let (streams, last_flow) = std::mem::replace(&mut self.flowed, (current.streams, until));
+        if streams != current.streams {
             self.unsettle();
         }
         let is_rated = self.unsettled == 0;
         (self.packets, self.unsettled) = (self.packets + tally.packets, self.unsettled.saturating_sub(1));
         // The sequence numbers tell whether the gap was a pause or a loss.
-        if present.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
+        if current.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
             self.excuse_silence();
         }
-        let state = if setting.is_astray { State::Misdirected } else { State::Good };
-        self.push(Stretch { span: setting.span, state, peer: self.peer });
+        let state = if context.is_misdirected { State::Misdirected } else { State::Good };
+        self.push(Stretch { span: context.span, state, peer: self.peer });
         if !is_rated {
             return;
         }
         let gap = PACKET * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
-        let from = if present.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
+        let from = if current.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
         remember(&mut self.recent, ((from, until), tally));
-        let (harm, is_impaired) = (self.harm(), |tally: &Tally| IMPAIRED_PERCENT <= tally.harm().percent());
+        let (degradation, is_impaired) = (self.degradation(), |tally: &Tally| IMPAIRED_PERCENT <= tally.degradation().percent());
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
-        if self.grade.cost(self.worst.harm) < self.grade.cost(harm) {
-            self.worst = Worst { harm, span, source: setting.source };
+        if self.grade.cost(self.worst.degradation) < self.grade.cost(degradation) {
+            self.worst = Worst { degradation, span, source: context.source };
         }
-        if is_impaired(&tally) && self.grade.is_bad(harm, 0.0) {
+        if is_impaired(&tally) && self.grade.is_bad(degradation, 0.0) {
             self.mark(span, State::Bad);
         }
     }
 
     /// The harm of the last ten seconds with audio.
-    pub(crate) fn harm(&self) -> Harm {
+    pub(crate) fn degradation(&self) -> Degradation {
         let time = self.recent.iter().map(|((from, until), _)| until.since(*from)).sum();
-        self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).harm_in(time)
+        self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).degradation_in(time)
     }
 
     fn take_report(&mut self, Report { receives_audio: hears, figures, .. }: Report, now: Timestamp) {
@@ -232,16 +232,16 @@ impl Timeline {
         let mean = |figure: fn(&(f64, f64)) -> f64| {
             self.reports.iter().map(|(_, own)| figure(own)).sum::<f64>() / self.reports.len() as f64
         };
-        let harm_of =
-            |(lost_percent, jitter_ms), weight| Harm { lost_percent, jitter_ms, weight, ..Harm::default() };
-        let harm = harm_of((mean(|own| own.0), mean(|own| own.1)), time.div_duration_f64(STRETCH).min(1.0));
-        let is_impaired = |figures| IMPAIRED_PERCENT <= harm_of(figures, 1.0).percent();
+        let degradation_of =
+            |(lost_percent, jitter_ms), weight| Degradation { lost_percent, jitter_ms, weight, ..Degradation::default() };
+        let degradation = degradation_of((mean(|own| own.0), mean(|own| own.1)), time.div_duration_f64(STRETCH).min(1.0));
+        let is_impaired = |figures| IMPAIRED_PERCENT <= degradation_of(figures, 1.0).percent();
         let first = self.reports.iter().find(|(_, figures)| is_impaired(*figures));
         let span = (first.map_or(from, |(span, _)| span.0), now);
-        if self.worst_reported.harm.percent() < harm.percent() {
-            self.worst_reported = Worst { harm, span, source: None };
+        if self.worst_reported.degradation.percent() < degradation.percent() {
+            self.worst_reported = Worst { degradation, span, source: None };
         }
-        if is_impaired(figures) && self.grade.is_bad(harm, 0.0) {
+        if is_impaired(figures) && self.grade.is_bad(degradation, 0.0) {
             self.mark(span, State::Bad);
         }
     }
@@ -303,8 +303,8 @@ impl Timeline {
     }
 
     /// The worse of what was counted and what was reported.
-    pub(crate) fn worst_harm(&self) -> Harm {
-        let [counted, reported] = [self.worst.harm, self.worst_reported.harm];
+    pub(crate) fn worst_degradation(&self) -> Degradation {
+        let [counted, reported] = [self.worst.degradation, self.worst_reported.degradation];
         if self.grade.cost(counted) < self.grade.cost(reported) { reported } else { counted }
     }
 }

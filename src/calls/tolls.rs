@@ -24,7 +24,7 @@ use self::dialling::Reader;
 pub(crate) use self::diversions::Diversions;
 use self::ending::Ending;
 use self::habits::{Charge, DAY, Excess, HOUR, Habits, MINUTE};
-use self::notes::Told;
+use self::notes::ReportedFraud;
 use crate::Ledger;
 use crate::leg::Leg;
 
@@ -39,7 +39,7 @@ const SPARED_EVERY: Duration = Duration::from_secs(20);
 
 /// What the log says about a system's calls.
 #[derive(Debug, Clone, Default)]
-pub struct TollTerms {
+pub struct TollPolicy {
     /// Whether fraud is looked for at all.
     pub is_judged: bool,
     /// Whether a burst of calls may close their destinations.
@@ -64,7 +64,7 @@ pub struct TollTerms {
     pub dismissed_at: Timestamp,
 }
 
-impl TollTerms {
+impl TollPolicy {
     const fn closed(&self) -> Closed<'_> {
         Closed { is_home_only: self.is_restricted, stop: self.stop.as_ref() }
     }
@@ -72,7 +72,7 @@ impl TollTerms {
 
 /// What is to be done after a step.
 #[derive(Debug, Default)]
-pub struct TollNews {
+pub struct TollActions {
     /// Whether its calls are too many right now, and their numbers are surely read right.
     pub is_fraud: bool,
     /// For the log, and so for the alert and the mail.
@@ -146,62 +146,62 @@ pub struct Tolls {
     dismissed_at: Timestamp,
     /// The stop that was asked for, so that asking again is no news to the log.
     proposed: Option<TollStop>,
-    told: Option<Told>,
+    reported: Option<ReportedFraud>,
     spared: (BTreeSet<String>, Timestamp),
 }
 
 impl Tolls {
     /// Follows the open calls of the system.
-    pub fn step(&mut self, ledger: &mut Ledger, terms: &TollTerms, now: Timestamp) -> TollNews {
-        let mut news = TollNews::default();
-        if self.habits.known.at < terms.habits.at {
-            self.habits.known.clone_from(&terms.habits);
+    pub fn step(&mut self, ledger: &mut Ledger, policy: &TollPolicy, now: Timestamp) -> TollActions {
+        let mut actions = TollActions::default();
+        if self.habits.known.at < policy.habits.at {
+            self.habits.known.clone_from(&policy.habits);
         }
-        self.reader.follow(terms, now);
-        news.orders.is_lifted = self.forget_seen(terms, now);
+        self.reader.follow(policy, now);
+        actions.orders.is_lifted = self.forget_seen(policy, now);
         let diversions = ledger.diversions.drain();
-        if terms.is_judged || terms.closed().has_any() {
-            self.follow_legs(ledger, terms, &mut news.orders, now);
+        if policy.is_judged || policy.closed().has_any() {
+            self.follow_legs(ledger, policy, &mut actions.orders, now);
             diversions.into_iter().for_each(|(hop, number)| self.add_diversion(hop, number, now));
             self.read_again();
         }
-        if terms.closed().has_any() {
-            self.end_closed_calls(terms, &mut news.orders, now);
-            self.spare(ledger, &mut news.orders, now);
+        if policy.closed().has_any() {
+            self.end_closed_calls(policy, &mut actions.orders, now);
+            self.spare(ledger, &mut actions.orders, now);
         }
         // The load only falls while no call is open, which spares most systems most of the work.
         if std::mem::take(&mut self.has_changed) || !self.open.is_empty() || self.excess.is_some() {
-            self.weigh(terms, &mut news, now);
+            self.weigh(policy, &mut actions, now);
         }
-        if self.told.is_some() || self.excess.is_some() || !self.open.is_empty() {
-            news.note = self.tell(terms, now);
+        if self.reported.is_some() || self.excess.is_some() || !self.open.is_empty() {
+            actions.note = self.report(policy, now);
         }
-        if self.told.is_some() {
+        if self.reported.is_some() {
             self.habits.distrust(now);
         }
         self.habits.learn(now);
-        news.stop = news.stop.or_else(|| self.narrower_stop(terms, now));
-        news.habits = (terms.habits.at < self.habits.known.at).then(|| self.habits.known.clone());
-        news.dialling = (terms.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
-        news
+        actions.stop = actions.stop.or_else(|| self.narrower_stop(policy, now));
+        actions.habits = (policy.habits.at < self.habits.known.at).then(|| self.habits.known.clone());
+        actions.dialling = (policy.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
+        actions
     }
 
     /// A person who lifts a stop, or dismisses the alert, has seen the calls so far. Returns
     /// whether any destination is open again.
-    fn forget_seen(&mut self, terms: &TollTerms, now: Timestamp) -> bool {
+    fn forget_seen(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
         let is_wide = |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
-        let is_lifted = (self.was_restricted && !terms.is_restricted)
-            || (self.last_stop.is_some() && terms.stop.is_none());
-        let is_narrowed = is_wide(&self.last_stop) && !is_wide(&terms.stop) && !terms.is_restricted;
-        let is_dismissed = self.dismissed_at != terms.dismissed_at;
-        self.was_restricted = terms.is_restricted;
-        self.last_stop.clone_from(&terms.stop);
-        self.dismissed_at = terms.dismissed_at;
+        let is_lifted = (self.was_restricted && !policy.is_restricted)
+            || (self.last_stop.is_some() && policy.stop.is_none());
+        let is_narrowed = is_wide(&self.last_stop) && !is_wide(&policy.stop) && !policy.is_restricted;
+        let is_dismissed = self.dismissed_at != policy.dismissed_at;
+        self.was_restricted = policy.is_restricted;
+        self.last_stop.clone_from(&policy.stop);
+        self.dismissed_at = policy.dismissed_at;
         if is_lifted || is_dismissed || MINUTE <= now.since(self.tidied_at) {
-            let seen_until = if is_lifted { now } else { terms.dismissed_at };
-            self.told.take_if(|told| told.at <= seen_until || DAY <= now.since(told.at));
+            let seen_until = if is_lifted { now } else { policy.dismissed_at };
+            self.reported.take_if(|reported| reported.at <= seen_until || DAY <= now.since(reported.at));
             self.calls.retain(|_, TollCall { charge, .. }| match charge.ended {
-                None => seen_until < charge.began || terms.closed().has(charge.toll),
+                None => seen_until < charge.began || policy.closed().has(charge.toll),
                 Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
             });
             self.open.retain(|number| self.calls.contains_key(number));
@@ -214,7 +214,7 @@ impl Tolls {
     fn follow_legs(
         &mut self,
         ledger: &mut Ledger,
-        terms: &TollTerms,
+        policy: &TollPolicy,
         orders: &mut TollOrders,
         now: Timestamp,
     ) {
@@ -232,7 +232,7 @@ impl Tolls {
             for leg in others.iter_mut().chain([first]).filter(|leg| is_to_carrier(leg)) {
                 if self.is_unread(leg) && readings < MAX_READINGS {
                     readings += 1;
-                    self.learn_from(leg, is_forwarded, terms, now);
+                    self.learn_from(leg, is_forwarded, policy, now);
                     self.read(leg, &origin);
                 }
                 let Some(number) = leg.toll.call.filter(|number| self.open.contains(number)) else {
@@ -256,15 +256,15 @@ impl Tolls {
         leg.toll.version != self.reader.version || (leg.answered.is_some() && !leg.toll.is_learned)
     }
 
-    fn learn_from(&mut self, leg: &mut Leg, is_forwarded: bool, terms: &TollTerms, now: Timestamp) {
+    fn learn_from(&mut self, leg: &mut Leg, is_forwarded: bool, policy: &TollPolicy, now: Timestamp) {
         if leg.answered.is_none() || std::mem::replace(&mut leg.toll.is_learned, true) {
             return;
         }
         if !is_forwarded {
-            self.reader.learn_home([&leg.dialog.asserted, leg.caller()], leg.dialled(), terms, now);
+            self.reader.learn_home([&leg.dialog.asserted, leg.caller()], leg.dialled(), policy, now);
         }
-        self.reader.learn_format(leg.dialled(), leg.hop.peer.ip(), terms, now);
-        if terms.is_judged
+        self.reader.learn_format(leg.dialled(), leg.hop.peer.ip(), policy, now);
+        if policy.is_judged
             && self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip()) == Reading::Unreadable
         {
             self.reader.add_unreadable(leg.dialled(), now);
@@ -356,13 +356,13 @@ impl Tolls {
 
     /// What ends in an emergency number is ended only as a whole foreign number, and only at a
     /// carrier that is known to take numbers as they are read.
-    fn is_to_end(&self, call: &TollCall, terms: &TollTerms) -> bool {
+    fn is_to_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
         let is_no_emergency = !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
-        call.charge.ended.is_none() && terms.closed().has(call.charge.toll) && is_no_emergency
+        call.charge.ended.is_none() && policy.closed().has(call.charge.toll) && is_no_emergency
     }
 
-    fn end_closed_calls(&mut self, terms: &TollTerms, orders: &mut TollOrders, now: Timestamp) {
-        let is_due = |number: &u64| self.calls.get(number).is_some_and(|call| self.is_to_end(call, terms));
+    fn end_closed_calls(&mut self, policy: &TollPolicy, orders: &mut TollOrders, now: Timestamp) {
+        let is_due = |number: &u64| self.calls.get(number).is_some_and(|call| self.is_to_end(call, policy));
         for number in Vec::from_iter(self.open.iter().copied().filter(is_due)) {
             if let Some(ending) = self.calls.get_mut(&number).and_then(|call| call.ending.as_mut()) {
                 ending.go_on(orders, now);
@@ -390,28 +390,28 @@ impl Tolls {
         }
     }
 
-    fn weigh(&mut self, terms: &TollTerms, news: &mut TollNews, now: Timestamp) {
+    fn weigh(&mut self, policy: &TollPolicy, actions: &mut TollActions, now: Timestamp) {
         let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
-        self.excess = self.habits.weigh(&charges, now).filter(|_| terms.is_judged);
-        if self.excess.is_none() && terms.stop.is_none() {
+        self.excess = self.habits.weigh(&charges, now).filter(|_| policy.is_judged);
+        if self.excess.is_none() && policy.stop.is_none() {
             return;
         }
         let calls = Vec::from_iter(self.calls.values());
         let is_confirmed = self.reader.is_confirmed();
-        news.is_fraud = self.excess.is_some() && (is_confirmed || self.is_confirmed_from_abroad(&calls, now));
-        if !terms.may_stop || !(is_confirmed || terms.is_restricted) {
+        actions.is_fraud = self.excess.is_some() && (is_confirmed || self.is_confirmed_from_abroad(&calls, now));
+        if !policy.may_stop || !(is_confirmed || policy.is_restricted) {
             return;
         }
-        let Some(wanted) = burst::wider_stop(&calls, &self.habits, terms, now) else {
+        let Some(wanted) = burst::wider_stop(&calls, &self.habits, policy, now) else {
             self.proposed = None;
             return;
         };
         let wanted = TollStop { is_e164: is_confirmed && self.reader.known.is_e164, ..wanted };
         let is_asked = |asked: &&TollStop| TollStop { since: wanted.since, ..(*asked).clone() } == wanted;
-        let is_later = |asked: &&TollStop| wanted.since.max(terms.dismissed_at) < asked.since;
+        let is_later = |asked: &&TollStop| wanted.since.max(policy.dismissed_at) < asked.since;
         let since = self.proposed.as_ref().filter(is_asked).filter(is_later).map_or(now, |asked| asked.since);
         self.proposed = Some(TollStop { since, ..wanted });
-        news.stop.clone_from(&self.proposed);
+        actions.stop.clone_from(&self.proposed);
     }
 
     /// Whether the carrier has answered foreign numbers that no prefix would turn into domestic
@@ -424,10 +424,10 @@ impl Tolls {
     }
 
     /// Once the alert is over, only the destinations of the burst stay closed.
-    fn narrower_stop(&self, terms: &TollTerms, now: Timestamp) -> Option<TollStop> {
-        let stop = terms.stop.as_ref().filter(|stop| stop.spared.is_some())?;
-        let has_expired = self.told.is_none() && DAY <= now.since(stop.since);
-        (has_expired || stop.since < terms.dismissed_at).then(|| TollStop { spared: None, ..stop.clone() })
+    fn narrower_stop(&self, policy: &TollPolicy, now: Timestamp) -> Option<TollStop> {
+        let stop = policy.stop.as_ref().filter(|stop| stop.spared.is_some())?;
+        let has_expired = self.reported.is_none() && DAY <= now.since(stop.since);
+        (has_expired || stop.since < policy.dismissed_at).then(|| TollStop { spared: None, ..stop.clone() })
     }
 }
 

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use calls::{Ledger, TollTerms, Tolls};
+use calls::{Ledger, TollPolicy, Tolls};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
@@ -21,7 +21,7 @@ const START: Timestamp = Timestamp::from_seconds(1_800_000_000);
 struct System {
     ledger: Ledger,
     tolls: Tolls,
-    terms: TollTerms,
+    policy: TollPolicy,
 }
 
 impl System {
@@ -51,10 +51,10 @@ impl System {
 
     /// As a host does it: with a copy of the terms from the log's state.
     fn judge(&mut self, now: Timestamp) {
-        let terms = TollTerms { is_judged: true, may_stop: true, ..self.terms.clone() };
-        let news = self.tolls.step(&mut self.ledger, &terms, now);
-        news.habits.into_iter().for_each(|habits| self.terms.habits = habits);
-        news.dialling.into_iter().for_each(|dialling| self.terms.dialling = dialling);
+        let policy = TollPolicy { is_judged: true, may_stop: true, ..self.policy.clone() };
+        let actions = self.tolls.step(&mut self.ledger, &policy, now);
+        actions.habits.into_iter().for_each(|habits| self.policy.habits = habits);
+        actions.dialling.into_iter().for_each(|dialling| self.policy.dialling = dialling);
     }
 }
 
@@ -72,7 +72,7 @@ fn main() {
         if WARMING_SECONDS <= second {
             spent += began.elapsed();
         }
-        systems.iter_mut().for_each(|system| drop(system.ledger.harvest(now)));
+        systems.iter_mut().for_each(|system| drop(system.ledger.pending_records(now)));
     }
     println!(
         "{SYSTEMS} systems take {:.2} % of a core",

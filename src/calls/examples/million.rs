@@ -49,7 +49,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             ledger.take(Signal::read(text.as_bytes(), hop).ok_or("no message")?);
         }
         if number % 2 == 1 {
-            store.add(&folder, &ledger.harvest(now), now)?;
+            store.add(&folder, &ledger.pending_records(now), now)?;
         }
     }
     capture.flush()?;

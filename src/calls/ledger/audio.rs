@@ -174,7 +174,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
             |((_, silence), (leg_index, leg))| {
                 let arriving = &leg.leg_audio.arriving;
                 let speaks = *silence == Some(AudioState::Missing) && arriving.has_speech;
-                (leg_index, speaks, arriving.harm())
+                (leg_index, speaks, arriving.degradation())
             },
         ));
     let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
@@ -193,7 +193,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
         leg.leg_audio.end_leaving(
             (span, silence),
-            source.map(|(leg_index, _, harm)| (*leg_index, *harm)),
+            source.map(|(leg_index, _, degradation)| (*leg_index, *degradation)),
             leg.is_phone,
         );
     }

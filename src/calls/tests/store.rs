@@ -9,7 +9,7 @@ use log_format::event::CallRetention;
 use log_format::ids::HostId;
 
 use super::*;
-use crate::{Folder, Harvest, Lack, Search, Store, Trend};
+use crate::{Folder, PendingRecords, MissingCalls, Search, Store, Trend};
 
 const DAY: u64 = 86_400_000;
 
@@ -40,16 +40,16 @@ fn all() -> CallFilter {
     CallFilter { limit: 1_000, ..CallFilter::default() }
 }
 
-fn refused() -> Harvest {
-    ledger_after("INVITE", &["401", "404"]).harvest(at(60_000))
+fn refused() -> PendingRecords {
+    ledger_after("INVITE", &["401", "404"]).pending_records(at(60_000))
 }
 
 #[test]
 fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
     let (_scratch, mut store) = Scratch::new("hour");
-    let mut harvest = refused();
-    harvest.ended.push(bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
-    store.add(&folder("acme"), &harvest, at(60_000)).unwrap();
+    let mut pending_records = refused();
+    pending_records.ended.push(bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
+    store.add(&folder("acme"), &pending_records, at(60_000)).unwrap();
     let mut trend = Trend::default();
     let figures = |trend: &mut Trend, millis| {
         trend.catch_up(Trend::stored(&search(&store, "acme", millis), at(millis)), at(millis));
@@ -66,10 +66,10 @@ fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
 fn a_call_is_found_in_its_last_form_after_a_restart() {
     let ((scratch, mut store), call) = (Scratch::new("found"), bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
     let announced = vec![CallRecord { seconds: 10, ..call.clone() }];
-    store.add(&folder("acme"), &Harvest { announced, ..refused() }, at(10_000)).unwrap();
+    store.add(&folder("acme"), &PendingRecords { announced, ..refused() }, at(10_000)).unwrap();
     let mut store = Store::open(scratch.0.clone());
     store
-        .add(&folder("acme"), &Harvest { ended: vec![call.clone()], ..Harvest::default() }, at(30_000))
+        .add(&folder("acme"), &PendingRecords { ended: vec![call.clone()], ..PendingRecords::default() }, at(30_000))
         .unwrap();
     let (search, some) = (search(&store, "acme", DAY), |text: &str| Some(text.to_owned()));
     let both = [vec![call.clone()], refused().ended].concat();
@@ -107,18 +107,18 @@ fn messages_go_after_7_days_and_summaries_after_30() {
 
 #[test]
 fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
-    let ((scratch, mut store), mut harvest) = (Scratch::new("full"), refused());
+    let ((scratch, mut store), mut pending_records) = (Scratch::new("full"), refused());
     store.limit = 64 << 10;
-    store.add(&folder("modest"), &harvest, at(0)).unwrap();
+    store.add(&folder("modest"), &pending_records, at(0)).unwrap();
     for millis in 1..500 {
-        harvest.ended[0].id = index::call_id(at(millis), "");
-        store.add(&folder("greedy"), &harvest, at(millis)).unwrap();
+        pending_records.ended[0].id = index::call_id(at(millis), "");
+        store.add(&folder("greedy"), &pending_records, at(millis)).unwrap();
         store.shrink(at(millis)).unwrap();
     }
     let store = Store::open(scratch.0.clone());
     let [modest, greedy] = ["modest", "greedy"].map(|name| search(&store, name, DAY));
     assert!(store.bytes() <= 64 << 10 && 0 < greedy.losses(0).calls_until);
-    assert_eq!(greedy.calls(&all(), Vec::new())[0], harvest.ended[0]);
+    assert_eq!(greedy.calls(&all(), Vec::new())[0], pending_records.ended[0]);
     assert_eq!((modest.calls(&all(), Vec::new()).len(), modest.losses(0)), (1, Default::default()));
 }
 
@@ -127,23 +127,23 @@ fn a_write_that_is_larger_than_the_store_keeps_its_newest_part() {
     let (_scratch, mut store) = Scratch::new("large");
     store.limit = 8 << 10;
     let of_calls = refused().of_calls.into_iter().cycle().take(5_000).collect();
-    store.add(&folder("acme"), &Harvest { of_calls, ..Harvest::default() }, at(5_000)).unwrap();
+    store.add(&folder("acme"), &PendingRecords { of_calls, ..PendingRecords::default() }, at(5_000)).unwrap();
     store.shrink(at(5_000)).unwrap();
     assert!((4 << 10..=8 << 10).contains(&store.bytes()), "{}", store.bytes());
 }
 
 #[test]
 fn a_damaged_block_costs_only_its_calls_and_is_told() {
-    let ((scratch, mut store), mut harvest) = (Scratch::new("damage"), refused());
-    store.add(&folder("acme"), &harvest, at(0)).unwrap();
-    harvest.ended[0].id = index::call_id(at(5), "");
-    store.add(&folder("acme"), &harvest, at(5)).unwrap();
+    let ((scratch, mut store), mut pending_records) = (Scratch::new("damage"), refused());
+    store.add(&folder("acme"), &pending_records, at(0)).unwrap();
+    pending_records.ended[0].id = index::call_id(at(5), "");
+    store.add(&folder("acme"), &pending_records, at(5)).unwrap();
     let path = scratch.0.join(format!("pbx@acme/{}.calls", crate::micros(at(0))));
     let mut bytes = fs::read(&path).unwrap();
     bytes[100] ^= 1;
     fs::write(&path, bytes).unwrap();
     let search = search(&store, "acme", DAY);
-    assert_eq!((search.calls(&all(), Vec::new()), search.has_met_damage.get()), (harvest.ended, true));
+    assert_eq!((search.calls(&all(), Vec::new()), search.has_met_damage.get()), (pending_records.ended, true));
 }
 
 #[test]
@@ -152,15 +152,15 @@ fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
         (Scratch::new("source"), Scratch::new("copy"), folder("acme"));
     let mut wire = Wire::default();
     wire.leg(10, "sendrecv", [CLEAN; 2]).0.remove(2);
-    source.add(&own, &Harvest { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
+    source.add(&own, &PendingRecords { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
     while copy.revision(&own) != source.revision(&own) {
         let parts = source.parts(&own, &copy.held(&own, CallRetention::USUAL, at(40_000)), &mut 100).unwrap();
         assert!(!parts.is_empty());
         (0..2).for_each(|_| copy.take_parts(&own, &parts).unwrap());
     }
     let (host, since) = (HostId::new(1), crate::micros(at(40_000)));
-    let lack = Lack { host, since, until: since + 9, open_since: crate::micros(at(0)) };
-    copy.change_lacks(&own, |lacks| lacks.push(lack)).unwrap();
+    let gap = MissingCalls { host, since, until: since + 9, open_since: crate::micros(at(0)) };
+    copy.change_gaps(&own, |gaps| gaps.push(gap)).unwrap();
     copy.cut(&own, host, CallRetention::USUAL, at(60_000)).unwrap();
     let calls = search(&copy, "acme", 60_000).calls(&all(), Vec::new());
     assert_eq!(Vec::from_iter(calls.iter().map(|call| call.state.as_str())), ["dropped", "failed"]);

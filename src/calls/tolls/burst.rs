@@ -7,19 +7,19 @@ use log_format::event::{Toll, TollStop, TrunkPrefixes};
 use log_format::time::Timestamp;
 
 use super::habits::Habits;
-use super::{TollCall, TollTerms};
+use super::{TollCall, TollPolicy};
 
 /// The stop that these calls ask for; `None` if that of the log is enough. They are in their order.
 pub(super) fn wider_stop(
     calls: &[&TollCall],
     habits: &Habits,
-    terms: &TollTerms,
+    policy: &TollPolicy,
     now: Timestamp,
 ) -> Option<TollStop> {
-    let closed = numbering::Closed { is_home_only: false, ..terms.closed() };
+    let closed = numbering::Closed { is_home_only: false, ..policy.closed() };
     let new = calls.iter().copied().filter(|call| habits.is_new(call.charge.toll));
     let (stopped, passing): (Vec<_>, Vec<_>) = new.partition(|call| closed.has(call.charge.toll));
-    let mut stop = terms.stop.clone().unwrap_or_default();
+    let mut stop = policy.stop.clone().unwrap_or_default();
     let mut caught = stopped;
     if let Some(span) = habits.excess_of_new(&Vec::from_iter(passing.iter().map(|call| call.charge)), now) {
         let burst = burst_among(&passing, span, now);
@@ -45,7 +45,7 @@ pub(super) fn wider_stop(
         }
     }
     stop.burst.sort();
-    (!stop.burst.is_empty() && terms.stop.as_ref() != Some(&stop)).then_some(stop)
+    (!stop.burst.is_empty() && policy.stop.as_ref() != Some(&stop)).then_some(stop)
 }
 
 /// The calls that make the burst. An office may call its own partner just before a thief begins, or

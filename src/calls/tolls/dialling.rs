@@ -9,7 +9,7 @@ use log_format::event::{Country, Dialling, TrunkPrefixes};
 use log_format::time::Timestamp;
 use numbering::{Plan, Reading, TrunkFormat, Written};
 
-use super::TollTerms;
+use super::TollPolicy;
 use super::habits::{DAY, HOUR};
 
 /// A prefix is learned once so many different numbers were answered behind it.
@@ -24,7 +24,7 @@ const BURST: usize = 10;
 
 /// What a plan is made of.
 #[derive(Default, PartialEq)]
-struct Ingredients {
+struct PlanInputs {
     home: Option<Country>,
     always: Vec<Country>,
     set_prefixes: Vec<String>,
@@ -37,7 +37,7 @@ pub(super) struct Reader {
     pub(super) version: u32,
     /// `None` while it is outdated.
     plan: Option<Plan>,
-    ingredients: Ingredients,
+    plan_inputs: PlanInputs,
     /// The numbers behind each prefix that is only a guess yet.
     guesses: BTreeMap<String, BTreeSet<String>>,
     /// The carriers that have answered a domestic call, and so take numbers as the plan reads them.
@@ -48,15 +48,15 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Takes over what the log says, and makes the plan again if that has changed it.
-    pub(super) fn follow(&mut self, terms: &TollTerms, now: Timestamp) {
-        if self.known.at < terms.dialling.at {
-            self.known.clone_from(&terms.dialling);
+    pub(super) fn follow(&mut self, policy: &TollPolicy, now: Timestamp) {
+        if self.known.at < policy.dialling.at {
+            self.known.clone_from(&policy.dialling);
             self.plan = None;
         }
-        let home = terms.home.or(self.known.home).or(terms.cluster_home);
-        let made_of = &self.ingredients;
+        let home = policy.home.or(self.known.home).or(policy.cluster_home);
+        let made_of = &self.plan_inputs;
         let is_same =
-            made_of.home == home && made_of.always == terms.always && made_of.set_prefixes == terms.prefixes;
+            made_of.home == home && made_of.always == policy.always && made_of.set_prefixes == policy.prefixes;
         if is_same && self.plan.is_some() {
             return;
         }
@@ -64,9 +64,9 @@ impl Reader {
             self.guesses.clear();
             self.carriers.clear();
         }
-        self.ingredients =
-            Ingredients { home, always: terms.always.clone(), set_prefixes: terms.prefixes.clone() };
-        let plan = Plan::new(home, &terms.always, self.format());
+        self.plan_inputs =
+            PlanInputs { home, always: policy.always.clone(), set_prefixes: policy.prefixes.clone() };
+        let plan = Plan::new(home, &policy.always, self.format());
         let count = self.unreadable.len();
         self.unreadable.retain(|(_, number)| plan.read(number) == Reading::Unreadable);
         if self.unreadable.len() < count && self.known.unreadable != 0 {
@@ -79,16 +79,16 @@ impl Reader {
     fn format(&self) -> TrunkFormat {
         let is_confirmed = self.is_confirmed();
         let learned = self.known.prefixes.iter().filter(|prefix| is_confirmed && !prefix.is_empty());
-        let prefixes = learned.chain(&self.ingredients.set_prefixes).cloned().collect();
+        let prefixes = learned.chain(&self.plan_inputs.set_prefixes).cloned().collect();
         TrunkFormat { prefixes, is_e164: is_confirmed && self.known.is_e164, is_confirmed }
     }
 
     pub(super) const fn has_home(&self) -> bool {
-        self.ingredients.home.is_some()
+        self.plan_inputs.home.is_some()
     }
 
     pub(super) fn is_confirmed(&self) -> bool {
-        self.has_home() && self.known.confirmed_in == self.ingredients.home
+        self.has_home() && self.known.confirmed_in == self.plan_inputs.home
     }
 
     pub(super) fn has_confirmed(&self, carrier: IpAddr) -> bool {
@@ -114,7 +114,7 @@ impl Reader {
         &mut self,
         own_numbers: [&str; 2],
         dialled: &str,
-        terms: &TollTerms,
+        policy: &TollPolicy,
         now: Timestamp,
     ) {
         if self.known.home.is_some() || self.is_confirmed() {
@@ -123,12 +123,12 @@ impl Reader {
         if let Some(home) = own_numbers.into_iter().find_map(|number| numbering::home_of(number, dialled)) {
             self.known.home = Some(home);
             self.touch(now);
-            self.follow(terms, now);
+            self.follow(policy, now);
         }
     }
 
     /// Learns from a call that this carrier has answered.
-    pub(super) fn learn_format(&mut self, dialled: &str, carrier: IpAddr, terms: &TollTerms, now: Timestamp) {
+    pub(super) fn learn_format(&mut self, dialled: &str, carrier: IpAddr, policy: &TollPolicy, now: Timestamp) {
         let Some(written) = self.plan.as_ref().and_then(|plan| plan.examine(dialled).1) else { return };
         let is_known = written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
         if !is_known && !self.is_guess_confirmed(&written.prefix, dialled) {
@@ -142,7 +142,7 @@ impl Reader {
         if self.known != before {
             self.touch(now);
             self.plan = None;
-            self.follow(terms, now);
+            self.follow(policy, now);
         }
     }
 
@@ -157,7 +157,7 @@ impl Reader {
 
     fn confirm(&mut self, Written { prefix, is_e164 }: Written, now: Timestamp) {
         if !self.is_confirmed() {
-            self.known.confirmed_in = self.ingredients.home;
+            self.known.confirmed_in = self.plan_inputs.home;
             self.known.prefixes.clear();
             self.known.is_e164 = false;
         }

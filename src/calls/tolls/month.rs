@@ -71,7 +71,7 @@ impl Office {
 
     fn live_a_month(&self, seed: u64) -> (Outcome, System) {
         let mut system = System { own_number: self.own_number, ..System::new() };
-        system.terms.cluster_home = Country::read("DE");
+        system.policy.cluster_home = Country::read("DE");
         let mut outcome = Outcome::default();
         let mut ends = BTreeMap::<(u64, String), bool>::new();
         for (began, seconds, number, is_domestic) in self.calls(&mut { seed }) {
@@ -96,7 +96,7 @@ impl Office {
             }
             outcome.domestic_stopped += stopped.iter().filter(|is_domestic| **is_domestic).count();
             outcome.foreign_stopped += stopped.iter().filter(|is_domestic| !**is_domestic).count();
-            system.ledger.harvest(at(system.now));
+            system.ledger.pending_records(at(system.now));
         }
         (outcome, system)
     }
@@ -106,12 +106,12 @@ impl Office {
 fn allow_if_due(system: &mut System) -> bool {
     let now = at(system.now);
     let is_due = |stop: &mut TollStop| REACTION_SECONDS <= now.since(stop.since).as_secs();
-    let Some(stop) = system.terms.stop.take_if(is_due) else { return false };
-    let habits = &mut system.terms.habits;
+    let Some(stop) = system.policy.stop.take_if(is_due) else { return false };
+    let habits = &mut system.policy.habits;
     habits.usual.extend(stop.burst.into_iter().map(|toll| UsualToll { toll, at: now }));
     habits.usual.sort_by_key(|usual| usual.toll);
     habits.at = now;
-    system.terms.dismissed_at = now.before(Duration::from_secs(1));
+    system.policy.dismissed_at = now.before(Duration::from_secs(1));
     true
 }
 

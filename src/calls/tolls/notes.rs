@@ -8,14 +8,14 @@ use log_format::event::{AttackKind, NoteKind, NoteObserved, Rule, Text, Toll};
 use log_format::time::Timestamp;
 
 use super::habits::{DAY, Excess, HOUR};
-use super::{Origin, TollCall, TollTerms, Tolls};
+use super::{Origin, TollCall, TollPolicy, Tolls};
 
 /// The first and the longest pause between two notes about one fraud.
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
 const GOING_ON: &str = "some are in progress";
 
 /// A fraud that the log was told of.
-pub(super) struct Told {
+pub(super) struct ReportedFraud {
     excess: Excess,
     /// From when its calls count.
     since: Timestamp,
@@ -27,25 +27,25 @@ pub(super) struct Told {
 
 impl Tolls {
     /// The note that begins a fraud, or says what has become of it.
-    pub(super) fn tell(&mut self, terms: &TollTerms, now: Timestamp) -> Option<NoteObserved> {
-        let is_stuck = self.calls.values().any(|call| self.is_to_end(call, terms) && call.cannot_be_ended());
-        if self.told.is_none() {
+    pub(super) fn report(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
+        let is_stuck = self.calls.values().any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
+        if self.reported.is_none() {
             let excess = self.excess.or(is_stuck.then_some(Excess::InAll))?;
             let since = now.before(if excess == Excess::InAll { HOUR } else { DAY });
-            self.told =
-                Some(Told { excess, since, at: Timestamp::ZERO, pause: Duration::ZERO, said: (0, "") });
+            self.reported =
+                Some(ReportedFraud { excess, since, at: Timestamp::ZERO, pause: Duration::ZERO, said: (0, "") });
         }
-        let told = self.told.as_ref()?;
+        let reported = self.reported.as_ref()?;
         let counts = |call: &&TollCall| {
-            let is_recent = told.since <= call.charge.began || call.charge.ended.is_none();
+            let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
             let is_new = self.habits.is_new(call.charge.toll);
-            self.is_to_end(call, terms) || (is_recent && (told.excess == Excess::InAll || is_new))
+            self.is_to_end(call, policy) || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
         let calls = Vec::from_iter(self.calls.values().filter(counts));
         let is_any_open = calls.iter().any(|call| call.charge.ended.is_none());
         let state = if is_stuck {
             "some are in progress, and could not be ended"
-        } else if calls.iter().any(|call| self.is_to_end(call, terms)) {
+        } else if calls.iter().any(|call| self.is_to_end(call, policy)) {
             "those in progress are being ended"
         } else if is_any_open {
             GOING_ON
@@ -54,18 +54,18 @@ impl Tolls {
         } else {
             "none is in progress"
         };
-        let is_news = told.said.1 != state || told.said.0 < calls.len();
-        let is_reminder_due = self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(told.at);
-        let is_due = told.pause <= now.since(told.at) && (is_news || is_reminder_due);
+        let is_news = reported.said.1 != state || reported.said.0 < calls.len();
+        let is_reminder_due = self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
+        let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
         // What a stop achieves is told quickly again.
-        let is_stop_new = terms.closed().has_any() && told.said.1 == GOING_ON && state != GOING_ON;
+        let is_stop_new = policy.closed().has_any() && reported.said.1 == GOING_ON && state != GOING_ON;
         if !is_due && !is_stop_new {
             return None;
         }
         let pause =
-            if is_stop_new { NOTE_PAUSES[0] } else { (2 * told.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1]) };
+            if is_stop_new { NOTE_PAUSES[0] } else { (2 * reported.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1]) };
         let note = note(&calls, state, now);
-        self.told = Some(Told { at: now, pause, said: (calls.len(), state), ..*told });
+        self.reported = Some(ReportedFraud { at: now, pause, said: (calls.len(), state), ..*reported });
         note
     }
 }

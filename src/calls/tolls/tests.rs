@@ -17,7 +17,7 @@ pub(super) fn at(seconds: u64) -> Timestamp {
 pub(super) struct System {
     pub(super) ledger: Ledger,
     pub(super) tolls: Tolls,
-    pub(super) terms: TollTerms,
+    pub(super) policy: TollPolicy,
     pub(super) now: u64,
     pub(super) own_number: &'static str,
     /// The entries that its reports have added to the log.
@@ -26,8 +26,8 @@ pub(super) struct System {
 
 impl System {
     pub(super) fn new() -> Self {
-        let terms = TollTerms { is_judged: true, may_stop: true, ..TollTerms::default() };
-        Self { terms, own_number: "+49305550100", ..Self::default() }
+        let policy = TollPolicy { is_judged: true, may_stop: true, ..TollPolicy::default() };
+        Self { policy, own_number: "+49305550100", ..Self::default() }
     }
 
     /// One that has made a domestic call.
@@ -64,29 +64,29 @@ impl System {
         self.pass("SIP/2.0 200 OK", "BYE", number);
     }
 
-    fn call(&mut self, number: &str) -> TollNews {
+    fn call(&mut self, number: &str) -> TollActions {
         self.begin(number);
         self.wait(1)
     }
 
-    fn short_call(&mut self, number: &str) -> TollNews {
+    fn short_call(&mut self, number: &str) -> TollActions {
         self.begin(number);
         self.hang_up(number);
         self.wait(1)
     }
 
-    pub(super) fn wait(&mut self, seconds: u64) -> TollNews {
+    pub(super) fn wait(&mut self, seconds: u64) -> TollActions {
         self.now += seconds;
-        let news = self.tolls.step(&mut self.ledger, &self.terms, at(self.now));
-        self.events += usize::from(news.habits.is_some()) + usize::from(news.dialling.is_some());
-        news.habits.iter().for_each(|habits| self.terms.habits.clone_from(habits));
-        news.dialling.iter().for_each(|dialling| self.terms.dialling.clone_from(dialling));
-        self.terms.stop = news.stop.clone().or(self.terms.stop.take());
-        news
+        let actions = self.tolls.step(&mut self.ledger, &self.policy, at(self.now));
+        self.events += usize::from(actions.habits.is_some()) + usize::from(actions.dialling.is_some());
+        actions.habits.iter().for_each(|habits| self.policy.habits.clone_from(habits));
+        actions.dialling.iter().for_each(|dialling| self.policy.dialling.clone_from(dialling));
+        self.policy.stop = actions.stop.clone().or(self.policy.stop.take());
+        actions
     }
 
     pub(super) fn is_closed(&self, number: &str) -> bool {
-        matches!(self.tolls.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.terms.closed().has(costly.toll))
+        matches!(self.tolls.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.policy.closed().has(costly.toll))
     }
 
     /// Makes the calls that are not closed, and counts them.
@@ -97,7 +97,7 @@ impl System {
     }
 
     fn burst(&self) -> String {
-        self.terms.stop.as_ref().map(|stop| Toll::in_words(&stop.burst)).unwrap_or_default()
+        self.policy.stop.as_ref().map(|stop| Toll::in_words(&stop.burst)).unwrap_or_default()
     }
 }
 
@@ -105,14 +105,14 @@ fn numbered(start: &str, count: usize) -> impl Iterator<Item = String> {
     (20..20 + count).map(move |number| format!("{start}{number}"))
 }
 
-fn line(news: &TollNews) -> String {
-    news.note.as_ref().map(|note| note.line.visible()).unwrap_or_default()
+fn line(actions: &TollActions) -> String {
+    actions.note.as_ref().map(|note| note.line.visible()).unwrap_or_default()
 }
 
 #[test]
 fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms() {
     let mut system = System::new();
-    system.terms.may_stop = false;
+    system.policy.may_stop = false;
     for number in [
         "112",
         "+49305550212",
@@ -124,10 +124,10 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     ] {
         assert!(!system.call(number).is_fraud);
     }
-    let news = system.call("0025290123404");
-    assert_eq!(line(&news), "5 calls with 1 minute to +252 SO, +53 CU; some are in progress");
-    assert_eq!(system.terms.dialling.home, Country::read("DE"));
-    system.terms.is_restricted = true;
+    let actions = system.call("0025290123404");
+    assert_eq!(line(&actions), "5 calls with 1 minute to +252 SO, +53 CU; some are in progress");
+    assert_eq!(system.policy.dialling.home, Country::read("DE"));
+    system.policy.is_restricted = true;
     let orders = system.wait(1).orders;
     assert_eq!((orders.for_carriers.len(), orders.for_hook.len(), orders.spared.len()), (5, 0, 2));
     for number in ["0025290123401", "0025290123402", "0025290123403", "0025290123404", "+5352345678"] {
@@ -140,13 +140,13 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     }
     assert_eq!(system.wait(1).orders.for_server.len(), 4);
     let later = [0; 6].map(|_| system.wait(2));
-    assert!(later.iter().any(|news| line(news).ends_with("could not be ended")));
+    assert!(later.iter().any(|actions| line(actions).ends_with("could not be ended")));
     assert!(
-        later.iter().flat_map(|news| &news.orders.for_hook).map(|own| &own.number).eq(["+5352345678"; 3])
+        later.iter().flat_map(|actions| &actions.orders.for_hook).map(|own| &own.number).eq(["+5352345678"; 3])
     );
-    system.terms.is_restricted = false;
-    let news = system.wait(1);
-    assert!(news.orders.is_lifted && !news.is_fraud);
+    system.policy.is_restricted = false;
+    let actions = system.wait(1);
+    assert!(actions.orders.is_lifted && !actions.is_fraud);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn a_burst_closes_its_own_and_new_destinations_and_spares_a_partner_of_a_moment_
     assert_eq!(closed, [true, false, false, false, false]);
     assert!(system.call(PARTNER).orders.for_carriers.is_empty());
 
-    system.terms.dismissed_at = at(system.now);
+    system.policy.dismissed_at = at(system.now);
     system.wait(1);
     assert!(system.wait(1).orders.is_lifted, "the hook lets the other new destinations pass again");
     assert_eq!(["005352345678", "00252612345678"].map(|number| system.is_closed(number)), [false, true]);
@@ -189,16 +189,16 @@ fn a_thief_gains_little_by_changing_countries_or_forms() {
     }
     let mut system = System::confirmed();
     system.steal(numbered("*67002526123456", 60));
-    assert_eq!(system.terms.stop.unwrap().leads, ["*67"]);
+    assert_eq!(system.policy.stop.unwrap().leads, ["*67"]);
 }
 
 #[test]
 fn without_a_domestic_call_a_burst_is_told_and_closes_nothing() {
     let mut system = System::new();
-    let news = Vec::from_iter(numbered("002526123456", 12).map(|number| system.short_call(&number)));
-    assert!(news.iter().any(|news| line(news).contains("+252 SO")));
-    assert_eq!(system.terms.stop, None);
-    assert!(news.last().unwrap().is_fraud, "no prefix would make these numbers domestic, so `enforce` acts");
+    let actions = Vec::from_iter(numbered("002526123456", 12).map(|number| system.short_call(&number)));
+    assert!(actions.iter().any(|actions| line(actions).contains("+252 SO")));
+    assert_eq!(system.policy.stop, None);
+    assert!(actions.last().unwrap().is_fraud, "no prefix would make these numbers domestic, so `enforce` acts");
 }
 
 #[test]
@@ -207,10 +207,10 @@ fn a_prefix_is_learned_from_answered_calls_and_raises_nothing() {
         [(System::new(), "002345"), (System::confirmed(), "002345"), (System::new(), "77*")]
     {
         for number in numbered(&format!("{prefix}49405550"), 30) {
-            let news = system.short_call(&number);
-            assert!(news.note.is_none() && !news.is_fraud && !system.terms.dialling.is_burst);
+            let actions = system.short_call(&number);
+            assert!(actions.note.is_none() && !actions.is_fraud && !system.policy.dialling.is_burst);
         }
-        let Dialling { prefixes, is_e164, unreadable, .. } = system.terms.dialling.clone();
+        let Dialling { prefixes, is_e164, unreadable, .. } = system.policy.dialling.clone();
         assert_eq!((prefixes.last().unwrap().as_str(), is_e164, unreadable), (prefix, true, 0));
         assert_eq!(system.steal(numbered(&format!("{prefix}2526123456"), 60)), 5);
         assert!(system.call(&format!("{prefix}112")).orders.for_carriers.is_empty());
@@ -220,7 +220,7 @@ fn a_prefix_is_learned_from_answered_calls_and_raises_nothing() {
 #[test]
 fn a_whole_foreign_number_that_ends_like_an_emergency_one_is_ended_only_at_a_confirmed_carrier() {
     for (mut system, ended) in [(System::new(), 0), (System::confirmed(), 1)] {
-        system.terms.is_restricted = true;
+        system.policy.is_restricted = true;
         assert_eq!(system.call("00252612345112").orders.for_carriers.len(), ended);
         assert!(system.call("0023456789112").orders.for_carriers.len() <= ended);
         assert!(system.call("002345112").orders.for_carriers.len() <= ended);
@@ -231,14 +231,14 @@ fn a_whole_foreign_number_that_ends_like_an_emergency_one_is_ended_only_at_a_con
 fn unreadable_numbers_are_a_burst_until_a_home_reads_them() {
     let mut system = System { own_number: "2125550100", ..System::new() };
     for number in numbered("+9053255501", 5).chain(numbered("053255501", 5)) {
-        assert!(!system.terms.dialling.is_burst);
+        assert!(!system.policy.dialling.is_burst);
         assert!(system.short_call(&number).note.is_none());
     }
-    let dialling = &system.terms.dialling;
+    let dialling = &system.policy.dialling;
     assert_eq!((dialling.home, dialling.unreadable, dialling.is_burst), (None, 10, true));
-    system.terms.cluster_home = Country::read("TR");
+    system.policy.cluster_home = Country::read("TR");
     system.wait(1);
-    assert_eq!((system.terms.dialling.unreadable, system.terms.dialling.is_burst), (0, false));
+    assert_eq!((system.policy.dialling.unreadable, system.policy.dialling.is_burst), (0, false));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use calls::{TollNews, TollTerms};
+use calls::{TollActions, TollPolicy};
 use engine_protocol::{EngineRequest, TollOrders};
 use engines::Client;
 use futures_util::FutureExt;
@@ -32,14 +32,14 @@ const PROBLEM_LASTS: Duration = Duration::from_secs(120);
 type Request = JoinHandle<Option<String>>;
 
 /// `None` for a server that the log does not have.
-pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollTerms> {
+pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
     let (compute, settings) = (&views.compute, views.settings.current());
     let (terms, about) = match system {
         RecordedSystem::Server(id) => {
             let vps = compute.vps(id)?;
             // The home and the format may be known here a moment before the log has them.
             let gap = compute.toll_gap(vps, settings);
-            let terms = TollTerms {
+            let terms = TollPolicy {
                 is_judged: compute.fraud_mode(&vps.profile, settings) != RuleMode::Off,
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: vps.profile.is_home_only(),
@@ -50,21 +50,21 @@ pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) 
                 dismissed_at: compute.tolls_allowed_at(id),
                 always: compute.always_called(&vps.profile),
                 habits: compute.call_habits(id).cloned().unwrap_or_default(),
-                ..TollTerms::default()
+                ..TollPolicy::default()
             };
             (terms, About::server(vps))
         }
         RecordedSystem::Named(network) => {
             let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
             let about = About::named(SubjectKind::System, &network.addr().to_string(), "");
-            (TollTerms { is_judged, ..TollTerms::default() }, about)
+            (TollPolicy { is_judged, ..TollPolicy::default() }, about)
         }
     };
     let alerts = &views.mail.alerts;
     let dismissed_at =
         alerts.has_dismissals().then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
     let dismissed_at = dismissed_at.flatten().unwrap_or_default().max(terms.dismissed_at);
-    Some(TollTerms { dismissed_at, cluster_home: compute.home_of(None), ..terms })
+    Some(TollPolicy { dismissed_at, cluster_home: compute.home_of(None), ..terms })
 }
 
 /// What is on its way. Each server has one request to the engine service at a time.
@@ -80,10 +80,10 @@ impl TollWork {
         &mut self,
         host: &Arc<HostHandle>,
         engines: &Client,
-        news: Vec<(RecordedSystem, TollNews)>,
+        news: Vec<(RecordedSystem, TollActions)>,
     ) {
         let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
-        for (system, TollNews { is_fraud, note, habits, dialling, stop, orders }) in news {
+        for (system, TollActions { is_fraud, note, habits, dialling, stop, orders }) in news {
             if let Some(note) = note {
                 let _told_again_with_its_next_change = host
                     .inbox

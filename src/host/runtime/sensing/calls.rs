@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
 use api_types::compute::{Blame, CallRecord, FailingAccount};
-use calls::{Folder, Harvest, Ledger, Search, Store, Streak, TollNews, TollTerms, Tolls, Trend};
+use calls::{Folder, PendingRecords, Ledger, Search, Store, Streak, TollActions, TollPolicy, Tolls, Trend};
 use engine_protocol::audio::ServerAudio;
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
@@ -165,8 +165,8 @@ impl CallRecords {
     /// Looks for toll fraud in the open calls of these systems.
     pub(crate) fn judge_tolls(
         &self,
-        terms: Vec<(RecordedSystem, TollTerms)>,
-    ) -> Vec<(RecordedSystem, TollNews)> {
+        terms: Vec<(RecordedSystem, TollPolicy)>,
+    ) -> Vec<(RecordedSystem, TollActions)> {
         let recordings = &mut *self.recordings();
         let judge = |(system, terms)| {
             let own = recordings.systems.get_mut(&system)?;
@@ -197,10 +197,10 @@ impl CallRecords {
         let (harvests, left) = self.recordings().follow(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
         let behind = self.recordings().behind(store);
-        for (folder, harvest, mut skipped) in harvests {
-            let records = harvest.of_calls.len() + harvest.of_accounts.len() + harvest.ended.len();
+        for (folder, pending_records, mut skipped) in harvests {
+            let records = pending_records.of_calls.len() + pending_records.of_accounts.len() + pending_records.ended.len();
             let written = store
-                .add(&folder, &harvest, now)
+                .add(&folder, &pending_records, now)
                 .inspect_err(|_| skipped = skipped.saturating_add(records as u64));
             let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
             outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
@@ -240,7 +240,7 @@ impl Recordings {
     fn follow(
         &mut self,
         Step { now, systems, cut, messages, phones, audio }: Step,
-    ) -> (Vec<(Folder, Harvest, u64)>, Vec<Folder>) {
+    ) -> (Vec<(Folder, PendingRecords, u64)>, Vec<Folder>) {
         self.now = now;
         let has_left = |system: &RecordedSystem, own: &mut Recording| {
             let same = systems.get(system).filter(|terms| terms.folder == own.terms.folder);
@@ -289,27 +289,27 @@ impl Recordings {
             Some(&mut own.ledger)
         }));
         let all = self.systems.values_mut().chain(&mut gone);
-        let harvests = all.filter_map(|own| own.harvest(&mut self.uplink, now)).collect();
+        let harvests = all.filter_map(|own| own.pending_records(&mut self.uplink, now)).collect();
         (harvests, gone.into_iter().map(|own| own.terms.folder).collect())
     }
 }
 
 impl Recording {
-    fn harvest(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, Harvest, u64)> {
-        let (mut harvest, skipped) = (self.ledger.harvest(now), std::mem::take(&mut self.skipped));
+    fn pending_records(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, PendingRecords, u64)> {
+        let (mut pending_records, skipped) = (self.ledger.pending_records(now), std::mem::take(&mut self.skipped));
         if !self.terms.keeps_calls() {
             self.trend = Trend::default();
             return None;
         }
         if self.terms.retention.message_days == 0 {
-            (harvest.of_calls, harvest.of_accounts) = Default::default();
+            (pending_records.of_calls, pending_records.of_accounts) = Default::default();
         }
-        for call in &harvest.ended {
+        for call in &pending_records.ended {
             self.trend.add(call, now);
             if call.mos.is_some() {
                 uplink.add(call.blame == Some(Blame::Uplink), now);
             }
         }
-        Some((self.terms.folder.clone(), harvest, skipped))
+        Some((self.terms.folder.clone(), pending_records, skipped))
     }
 }

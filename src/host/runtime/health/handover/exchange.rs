@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use calls::{Lack, Part};
+use calls::{MissingCalls, Part};
 use data_encoding::BASE64;
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -124,7 +124,7 @@ impl Stores {
                 .collect(),
             has_let_go,
             copied: if is_own { Some(own) } else { remembered },
-            lacks: store.lacks(&folder).to_vec(),
+            lacks: store.gaps(&folder).to_vec(),
             partition: folder.partition,
             figures: History::default(),
         })
@@ -150,14 +150,14 @@ impl Stores {
             Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
         };
         store.take_parts(&terms.folder, &Vec::from_iter(told.parts.iter().map_while(decoded)))?;
-        store.change_lacks(&terms.folder, |lacks| {
+        store.change_gaps(&terms.folder, |lacks| {
             if owner == Some(from) {
                 lacks.clone_from(&told.lacks);
             } else if owner == Some(this) && told.is_whole {
                 lacks.retain(|lack| lack.host != from || !told.has_let_go);
                 for lack in lost {
                     let is_known = lacks.iter().any(|own| (own.host, own.until) == (lack.host, lack.until));
-                    lacks.extend((!is_known).then_some(Lack { open_since: 0, ..*lack }));
+                    lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*lack }));
                 }
                 if let Some(copied) = told.copied
                     && let Some(lack) = lacks.iter_mut().rfind(|lack| lack.host == copied.host)
@@ -173,9 +173,9 @@ impl Stores {
     pub(super) fn note_arrival(&self, vps: VpsId, former: HostId) -> io::Result<()> {
         let copied = lock(&self.copies).copied(vps).filter(|copied| copied.host == former);
         let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
-        let lack = Lack { host: former, since, until: micros(self.host.clocks.system()), open_since };
+        let lack = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
         match (self.terms(vps).filter(Terms::keeps_calls), self.sensors.calls.store().as_mut()) {
-            (Some(terms), Some(store)) => store.change_lacks(&terms.folder, |lacks| lacks.push(lack)),
+            (Some(terms), Some(store)) => store.change_gaps(&terms.folder, |lacks| lacks.push(lack)),
             _ => Ok(()),
         }
     }
@@ -185,7 +185,7 @@ impl Stores {
         let (terms, mut store) = (self.terms(vps), self.sensors.calls.store());
         let Some((terms, store)) = terms.zip(store.as_mut()) else { return Ok(()) };
         let lost = Vec::from_iter(
-            store.lacks(&terms.folder).iter().map(|lack| lack.host).filter(|host| self.is_lost(*host)),
+            store.gaps(&terms.folder).iter().map(|lack| lack.host).filter(|host| self.is_lost(*host)),
         );
         lost.into_iter()
             .try_for_each(|host| store.cut(&terms.folder, host, terms.retention, self.host.clocks.system()))

@@ -1,6 +1,6 @@
 //! The question about a server's files, and its answer.
 
-use calls::{Held, Lack, Part};
+use calls::{Held, MissingCalls, Part};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ pub(crate) struct Told {
     pub(super) has_let_go: bool,
     /// How far its calls are those of the server's host.
     pub(super) copied: Option<Copied>,
-    pub(super) lacks: Vec<Lack>,
+    pub(super) lacks: Vec<MissingCalls>,
 }
 
 /// Up to when a host's calls of a server were copied, in microseconds since 1970.
