@@ -9,7 +9,7 @@
 )]
 
 mod day;
-mod figure;
+mod measurement;
 mod flood;
 mod generator;
 mod linearity;

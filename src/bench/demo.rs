@@ -18,7 +18,7 @@ mod customers;
 mod hosts;
 mod outage;
 mod servers;
-mod stage;
+mod topology;
 mod traffic;
 
 use std::net::SocketAddr;
@@ -35,7 +35,7 @@ use self::customers::CUSTOMERS;
 use self::hosts::Hosts;
 use self::outage::Outage;
 use self::servers::{STAND_IN, Servers};
-use self::stage::Stage;
+use self::topology::Topology;
 use self::traffic::Traffic;
 
 /// How often the demo prints its progress.
@@ -84,21 +84,21 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
-    let stage = Stage::set(folder, arguments.console, arguments.unprivileged)?;
-    println!("{}", stage.description());
-    countries::give(stage.hosts(), folder)?;
+    let topology = Topology::set(folder, arguments.console, arguments.unprivileged)?;
+    println!("{}", topology.description());
+    countries::give(topology.hosts(), folder)?;
     // Before the hosts, so that it is dropped after them: a host would start its server again.
-    let servers = if arguments.no_servers { None } else { Servers::prepare(&stage, &arguments.template)? };
+    let servers = if arguments.no_servers { None } else { Servers::prepare(&topology, &arguments.template)? };
     if let Some(servers) = &servers {
         servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;
     }
-    let mut hosts = Hosts::start(&stage, folder)?;
+    let mut hosts = Hosts::start(&topology, folder)?;
     if !hosts.wait_for_leader(stop)? {
         return hosts.stop();
     }
     let password = hosts.one_time_password()?;
-    let relay = stage.open_console(arguments.console, folder, stop)?;
-    println!("console            {}", stage.console_address());
+    let relay = topology.open_console(arguments.console, folder, stop)?;
+    println!("console            {}", topology.console_address());
     println!("one-time password  {password}");
     println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
     let made = servers.as_ref().map(|servers| servers.make(&hosts).map(|()| servers));
@@ -109,11 +109,11 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
         }
         made => made.transpose()?,
     };
-    let traffic = Traffic::start(&stage, if made.is_some() { &CUSTOMERS } else { &[] }, stop)?;
+    let traffic = Traffic::start(&topology, if made.is_some() { &CUSTOMERS } else { &[] }, stop)?;
     watch(arguments, &mut hosts, made.zip(Some(&traffic)), stop)?;
     stop.end();
     traffic.end();
-    hosts.show_kernel(&stage);
+    hosts.show_kernel(&topology);
     let left = hosts.stop();
     drop(relay);
     left

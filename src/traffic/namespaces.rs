@@ -80,7 +80,7 @@ pub enum NamespaceError {
 
 /// One namespace of the demo.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum DemoNamespace {
     /// The first host.
     Host1,
     /// The second host.
@@ -95,7 +95,7 @@ pub enum Place {
     Wire,
 }
 
-impl Place {
+impl DemoNamespace {
     /// All of them, in the order of creation.
     pub const ALL: [Self; 6] =
         [Self::Wire, Self::Host1, Self::Host2, Self::Host3, Self::Attacker, Self::Office];
@@ -140,7 +140,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for DemoNamespace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -151,7 +151,7 @@ impl fmt::Display for Place {
 pub struct Namespaces {
     ip: PathBuf,
     stem: String,
-    created: Vec<Place>,
+    created: Vec<DemoNamespace>,
 }
 
 impl Namespaces {
@@ -164,10 +164,10 @@ impl Namespaces {
         let mut network = Self {
             ip: find_ip()?,
             stem: stem(std::process::id(), serial),
-            created: Vec::with_capacity(Place::ALL.len()),
+            created: Vec::with_capacity(DemoNamespace::ALL.len()),
         };
         let taken = names()?;
-        for place in Place::ALL {
+        for place in DemoNamespace::ALL {
             let name = network.name(place);
             if taken.contains(&name) {
                 return Err(NamespaceError::Taken(name));
@@ -180,12 +180,12 @@ impl Namespaces {
     }
 
     /// The full name of a namespace.
-    pub fn name(&self, place: Place) -> String {
+    pub fn name(&self, place: DemoNamespace) -> String {
         format!("{}{}", self.stem, place.name())
     }
 
     /// A command that will run `program` inside. Its process id is the program's own.
-    pub fn run_in(&self, place: Place, program: impl AsRef<OsStr>) -> Command {
+    pub fn run_in(&self, place: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(&self.ip);
         command.args(["netns", "exec", &self.name(place)]).arg(program);
         command
@@ -195,10 +195,10 @@ impl Namespaces {
     ///
     /// # Errors
     /// When the namespace is gone.
-    pub fn door(&self, place: Place) -> Result<Door, NamespaceError> {
+    pub fn handle(&self, place: DemoNamespace) -> Result<NamespaceHandle, NamespaceError> {
         let name = self.name(place);
         match File::open(Path::new(KEPT_IN).join(&name)) {
-            Ok(namespace) => Ok(Door { namespace, name }),
+            Ok(namespace) => Ok(NamespaceHandle { namespace, name }),
             Err(source) => Err(NamespaceError::Enter { name, source }),
         }
     }
@@ -209,7 +209,7 @@ impl Namespaces {
     /// When `ip` refuses, for instance an address that is there already.
     pub fn add_addresses(
         &self,
-        place: Place,
+        place: DemoNamespace,
         addresses: impl IntoIterator<Item = IpAddr>,
     ) -> Result<(), NamespaceError> {
         let lines: String = addresses.into_iter().map(address_line).collect();
@@ -220,7 +220,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// When `ip` refuses.
-    pub fn add_bridge(&self, place: Place) -> Result<(), NamespaceError> {
+    pub fn add_bridge(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
         let addresses = [place.ipv4().map(IpAddr::V4), place.ipv6().map(IpAddr::V6)];
         let addresses: String = addresses.into_iter().flatten().map(address_line).collect();
         // Without an address of its own, a bridge changes it whenever a port comes or goes.
@@ -236,26 +236,26 @@ impl Namespaces {
     ///
     /// # Errors
     /// When `tc` refuses.
-    pub fn shape(&self, place: Place, mbps: u32) -> Result<(), NamespaceError> {
+    pub fn shape(&self, place: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
         let tc = ["/usr/sbin/tc", "/sbin/tc"].into_iter().find(|path| Path::new(path).exists());
         let line = format!("qdisc replace dev to-{place} root tbf rate {mbps}mbit burst 32k latency 50ms\n");
-        run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(Place::Wire), "-batch", "-"]), &line)
+        run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(DemoNamespace::Wire), "-batch", "-"]), &line)
     }
 
     /// Pulls a place's cable.
     ///
     /// # Errors
     /// When `ip` refuses.
-    pub fn unplug(&self, place: Place) -> Result<(), NamespaceError> {
-        self.batch_in(Place::Wire, &format!("link set to-{place} down\n"))
+    pub fn unplug(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
+        self.batch_in(DemoNamespace::Wire, &format!("link set to-{place} down\n"))
     }
 
     /// Puts it back.
     ///
     /// # Errors
     /// When `ip` refuses.
-    pub fn plug(&self, place: Place) -> Result<(), NamespaceError> {
-        self.batch_in(Place::Wire, &format!("link set to-{place} up\n"))
+    pub fn plug(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
+        self.batch_in(DemoNamespace::Wire, &format!("link set to-{place} up\n"))
     }
 
     /// Removes what was created. Programs that still run inside keep their namespace alive, without
@@ -278,15 +278,15 @@ impl Namespaces {
         let mut wire = "link add br0 type bridge forward_delay 0 mcast_snooping 0\n\
                         link set lo up\nlink set br0 addrgenmode none\nlink set br0 up\n"
             .to_owned();
-        for place in Place::ALL.into_iter().filter(|place| place.number().is_some()) {
+        for place in DemoNamespace::ALL.into_iter().filter(|place| place.number().is_some()) {
             let netns = self.name(place);
             wire.push_str(&format!(
                 "link add to-{place} type veth peer name eth0 netns {netns}\n\
                  link set to-{place} addrgenmode none\nlink set to-{place} master br0 up\n"
             ));
         }
-        self.batch_in(Place::Wire, &wire)?;
-        for place in Place::ALL {
+        self.batch_in(DemoNamespace::Wire, &wire)?;
+        for place in DemoNamespace::ALL {
             let addresses = [place.ipv4().map(IpAddr::V4), place.ipv6().map(IpAddr::V6)];
             let lines: String = addresses.into_iter().flatten().map(address_line).collect();
             if !lines.is_empty() {
@@ -297,19 +297,19 @@ impl Namespaces {
         Ok(())
     }
 
-    fn batch_in(&self, place: Place, lines: &str) -> Result<(), NamespaceError> {
+    fn batch_in(&self, place: DemoNamespace, lines: &str) -> Result<(), NamespaceError> {
         run(Command::new(&self.ip).args(["-n", &self.name(place), "-batch", "-"]), lines)
     }
 }
 
 /// The way into a namespace. It keeps the namespace alive.
 #[derive(Debug)]
-pub struct Door {
+pub struct NamespaceHandle {
     namespace: File,
     name: String,
 }
 
-impl Door {
+impl NamespaceHandle {
     /// Moves the calling thread inside, for the rest of its life. Threads that it starts are inside
     /// too; its open sockets stay where they were made. Files and everything else remain those of
     /// this process.
@@ -363,7 +363,7 @@ fn left_behind(names: Vec<String>, alive: impl Fn(u32) -> bool) -> Vec<String> {
 /// The process id in a name of ours.
 fn maker(name: &str) -> Option<u32> {
     let (made_by, place) = name.strip_prefix(PREFIX)?.split_once('-')?;
-    Place::ALL.iter().find(|known| known.name() == place)?;
+    DemoNamespace::ALL.iter().find(|known| known.name() == place)?;
     made_by.split('.').next()?.parse().ok()
 }
 
@@ -419,7 +419,7 @@ mod tests {
 
     #[test]
     fn names_carry_the_process_and_the_place() {
-        assert_eq!(stem(42, 0) + Place::Host1.name(), "palisade-demo-42-host1");
+        assert_eq!(stem(42, 0) + DemoNamespace::Host1.name(), "palisade-demo-42-host1");
         assert_eq!(maker("palisade-demo-42-host1"), Some(42));
         assert_eq!(maker(&(stem(42, 3) + "wire")), Some(42));
         for stranger in ["palisade-demo-42-kitchen", "palisade-demo-x-host1", "docker", "palisade-demo-42"] {
@@ -438,9 +438,9 @@ mod tests {
 
     #[test]
     fn both_addresses_show_the_same_digits() {
-        assert_eq!(Place::Attacker.ipv4().unwrap().to_string(), "10.77.0.66");
-        assert_eq!(Place::Attacker.ipv6().unwrap().to_string(), "fd77::66");
-        assert_eq!(Place::Wire.ipv4(), None);
+        assert_eq!(DemoNamespace::Attacker.ipv4().unwrap().to_string(), "10.77.0.66");
+        assert_eq!(DemoNamespace::Attacker.ipv6().unwrap().to_string(), "fd77::66");
+        assert_eq!(DemoNamespace::Wire.ipv4(), None);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use traffic::namespaces::Place::{self, Host1, Host3, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host3, Office};
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
@@ -142,7 +142,7 @@ fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
 }
 
 /// Offers the console of one host on a port of another one's loopback, as `ssh -L` would.
-fn forward_console(lab: &Lab, of: Place, to: Place, port: u16) {
+fn forward_console(lab: &Lab, of: DemoNamespace, to: DemoNamespace, port: u16) {
     let network = &lab.cluster.network;
     let listener =
         thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port))).join().unwrap().unwrap();

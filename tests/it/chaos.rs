@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use serde_json::Value;
-use traffic::namespaces::Place;
+use traffic::namespaces::DemoNamespace;
 
 use crate::cluster::ApiClient;
 use crate::kill::{Write, check_the_log_has, write};
@@ -77,7 +77,7 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
     assert!(acknowledged.iter().all(|write| write.index <= applied));
     let upto = usize::try_from(applied).unwrap();
     let dumps: Vec<Vec<Value>> =
-        Place::HOSTS.into_iter().map(|place| end_and_dump(&mut cluster, place, upto)).collect();
+        DemoNamespace::HOSTS.into_iter().map(|place| end_and_dump(&mut cluster, place, upto)).collect();
     assert!(dumps.iter().all(|dump| *dump == dumps[0]), "the hosts' logs differ");
     check_the_log_has(&dumps[0], &acknowledged);
     println!(
@@ -94,12 +94,12 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     let leader = leader(cluster);
     let place = |target| match target {
         Target::Leader => leader,
-        Target::Follower => *Place::HOSTS.iter().find(|place| **place != leader).unwrap(),
+        Target::Follower => *DemoNamespace::HOSTS.iter().find(|place| **place != leader).unwrap(),
     };
     match fault {
         Fault::Pause(target) => cluster.signal(place(target), "STOP"),
         Fault::Cut(target, hooks) => drop_packets(cluster, place(target), hooks, ""),
-        Fault::Loss => Place::HOSTS.into_iter().for_each(|place| {
+        Fault::Loss => DemoNamespace::HOSTS.into_iter().for_each(|place| {
             drop_packets(cluster, place, &[Hook::Input], "numgen random mod 100 < 20");
         }),
     }
@@ -107,7 +107,7 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     match fault {
         Fault::Pause(target) => cluster.signal(place(target), "CONT"),
         Fault::Cut(target, _) => heal(cluster, place(target)),
-        Fault::Loss => Place::HOSTS.into_iter().for_each(|place| heal(cluster, place)),
+        Fault::Loss => DemoNamespace::HOSTS.into_iter().for_each(|place| heal(cluster, place)),
     }
     wait_until(&format!("all hosts are connected after {fault:?}"), || cluster.is_whole());
     load.wait_for_every_host(fault);
@@ -124,23 +124,23 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
         saved.unwrap_or_default().lines().count() == 2
     };
     wait_until("each host knows the IPv6 addresses of the others", || {
-        Place::HOSTS.into_iter().all(has_learnt)
+        DemoNamespace::HOSTS.into_iter().all(has_learnt)
     });
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         drop_packets(&cluster, place, &[Hook::Input], "meta nfproto ipv4 tcp dport 7100");
     }
-    let count = |cluster: &WireCluster, words| cluster.log(Place::Host3).matches(words).count();
+    let count = |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
     let (detour, back) = ("reaching a host at a further address", "the configured address works again");
     wait_until("the hosts go on", || 2 <= count(&cluster, detour) && cluster.is_whole());
-    cluster.kill(Place::Host3);
+    cluster.kill(DemoNamespace::Host3);
     // A restart empties its log.
-    cluster.restart(Place::Host3);
+    cluster.restart(DemoNamespace::Host3);
     wait_until("a restart remembers the way", || 2 <= count(&cluster, detour) && cluster.is_whole());
-    Place::HOSTS.into_iter().for_each(|place| heal(&cluster, place));
+    DemoNamespace::HOSTS.into_iter().for_each(|place| heal(&cluster, place));
     wait_until("the hosts return", || 2 <= count(&cluster, back) && cluster.is_whole());
 }
 
-pub(crate) fn drop_packets(cluster: &WireCluster, place: Place, hooks: &[Hook], which: &str) {
+pub(crate) fn drop_packets(cluster: &WireCluster, place: DemoNamespace, hooks: &[Hook], which: &str) {
     for hook in hooks {
         let (hook, device) = match hook {
             Hook::Input => ("input", "iifname"),
@@ -154,17 +154,17 @@ pub(crate) fn drop_packets(cluster: &WireCluster, place: Place, hooks: &[Hook], 
     }
 }
 
-fn heal(cluster: &WireCluster, place: Place) {
+fn heal(cluster: &WireCluster, place: DemoNamespace) {
     output_of(cluster.network.run_in(place, "/usr/sbin/nft").args(["delete", "table", "inet", "chaos"]));
 }
 
-fn leader(cluster: &WireCluster) -> Place {
+fn leader(cluster: &WireCluster) -> DemoNamespace {
     let mut leader = None;
     wait_until("a host names the leader", || {
-        leader = cluster.status(Place::Host1)["leader"].as_str().and_then(|id| id.parse::<usize>().ok());
+        leader = cluster.status(DemoNamespace::Host1)["leader"].as_str().and_then(|id| id.parse::<usize>().ok());
         leader.is_some()
     });
-    Place::HOSTS[leader.unwrap() - 1]
+    DemoNamespace::HOSTS[leader.unwrap() - 1]
 }
 
 /// Waits until all hosts have the same state at the same entry, and returns its index.
@@ -172,16 +172,16 @@ fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     let mut states = Vec::new();
     wait_until("all hosts have the same state", || {
         let state = |place| cluster.get(place, "/cluster?state_hash=true")["state_hash"].take();
-        states = Place::HOSTS.into_iter().map(state).collect();
+        states = DemoNamespace::HOSTS.into_iter().map(state).collect();
         states.iter().all(|state| *state == states[0] && state.is_object())
     });
     let words = ["cluster", "status", "--state-hash", "--format", "jsonl"];
-    let printed = cluster.palisade(Place::Host1, &words).output().unwrap().stdout;
+    let printed = cluster.palisade(DemoNamespace::Host1, &words).output().unwrap().stdout;
     assert!(serde_json::from_slice::<Value>(&printed).unwrap()["state_hash"]["hash"].is_string());
     states[0]["index"].as_u64().unwrap()
 }
 
-fn end_and_dump(cluster: &mut WireCluster, place: Place, entries: usize) -> Vec<Value> {
+fn end_and_dump(cluster: &mut WireCluster, place: DemoNamespace, entries: usize) -> Vec<Value> {
     cluster.signal(place, "TERM");
     wait_until("the host exits after SIGTERM", || cluster.has_exited(place));
     let data = cluster.data(place);
@@ -203,7 +203,7 @@ impl Load {
     fn start(cluster: &WireCluster) -> Self {
         let (stop, acknowledged) = (Arc::new(AtomicBool::new(false)), Arc::default());
         let counts: [Arc<AtomicUsize>; 3] = Default::default();
-        let writers = Place::HOSTS.into_iter().zip(20..).zip(&counts).map(|((place, net), count)| {
+        let writers = DemoNamespace::HOSTS.into_iter().zip(20..).zip(&counts).map(|((place, net), count)| {
             let (client, stop) = (cluster.api(place), Arc::clone(&stop));
             let (count, acknowledged) = (Arc::clone(count), Arc::clone(&acknowledged));
             thread_in(&cluster.network, place, move || write_on(net, &client, &stop, &count, &acknowledged))

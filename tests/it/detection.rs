@@ -9,7 +9,7 @@ use std::time::Duration;
 use log_format::event::{AttackObserved, Evidence, Rule, Sanction};
 use sensors::{Engine, Finding, PcapFile, Policy};
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner};
+use traffic::attackers::guess::{self, GuessOptions, Tool};
 use traffic::attackers::scan::{self, ScanOptions};
 use traffic::phones::office::OfficeOptions;
 use traffic::registrar::password_of;
@@ -75,7 +75,7 @@ fn record_a_day(file: &Path) {
     let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
     words.push(password_of("1001"));
     // A busy machine answers some requests after the attackers stopped waiting; the tap has them all.
-    for (source, manner) in [("127.0.0.66:0", Manner::Fpbx), ("127.0.0.67:0", Manner::Svcrack)] {
+    for (source, manner) in [("127.0.0.66:0", Tool::Fpbx), ("127.0.0.67:0", Tool::Svcrack)] {
         let options = guessing(address, manner, words.clone());
         guess::run(&GuessOptions { attack: from(source), ..options }, &Stop::new()).unwrap();
     }

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner};
-use traffic::namespaces::Place;
+use traffic::attackers::guess::{self, GuessOptions, Tool};
+use traffic::namespaces::DemoNamespace;
 use traffic::phones::office::OfficeOptions;
 use traffic::registrar::RegistrarOptions;
 use traffic::stop::Stop;
@@ -32,14 +32,14 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     }
     let Some(tools) = Sipvicious::find(TEST) else { return };
     let cluster = WireCluster::start();
-    let _registrars = Place::HOSTS.map(|place| Kamailio::start(&cluster.network, place, Policy::Challenge));
-    let attacker = IpAddr::from(Place::Attacker.ipv4().unwrap());
-    let victim = IpAddr::from(Place::Host1.ipv4().unwrap());
+    let _registrars = DemoNamespace::HOSTS.map(|place| Kamailio::start(&cluster.network, place, Policy::Challenge));
+    let attacker = IpAddr::from(DemoNamespace::Attacker.ipv4().unwrap());
+    let victim = IpAddr::from(DemoNamespace::Host1.ipv4().unwrap());
 
     let words: Vec<String> = (0..2_000).map(|number| format!("word{number}")).collect();
     let cracked = tools.svcrack(&cluster.network, victim, "1002", &words);
     assert!(!cracked.text.contains("Kx7-"), "the password is not found: {}", cracked.text);
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         wait_until("the kernel of every host holds the attacker", || cluster.kernel_holds(place, attacker));
         let block = cluster.blocks(place).into_iter().find(|block| block["address"] == attacker.to_string());
         let block = block.unwrap_or_else(|| panic!("{place} does not list {attacker}"));
@@ -49,15 +49,15 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
             "{block}"
         );
     }
-    wait_until("the kernel has dropped the rest of the word list", || 0 < cluster.dropped(Place::Host1));
-    let before = Place::HOSTS.map(|place| cluster.dropped(place));
+    wait_until("the kernel has dropped the rest of the word list", || 0 < cluster.dropped(DemoNamespace::Host1));
+    let before = DemoNamespace::HOSTS.map(|place| cluster.dropped(place));
 
     // The other tools and the other hosts: packets are dropped before a registrar receives them.
     let swept = tools.svmap(&cluster.network, "10.77.0.11-13");
     assert!(!swept.text.contains("10.77.0.11:5060"), "{}", swept.text);
     let enumerated = tools.svwar(&cluster.network, victim, "1000-1012", Force::GoOn);
     assert!(!enumerated.text.contains("1002"), "{}", enumerated.text);
-    for (place, before) in Place::HOSTS.into_iter().zip(before) {
+    for (place, before) in DemoNamespace::HOSTS.into_iter().zip(before) {
         wait_until("the counter of every host rises", || before < cluster.dropped(place));
         println!("{place}: {} packets of SIPVicious dropped", cluster.dropped(place));
     }
@@ -74,10 +74,10 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
         return;
     }
     let cluster = WireCluster::start();
-    let attacker = IpAddr::from(Place::Attacker.ipv4().unwrap());
-    let target = SocketAddr::new(Place::Host1.ipv4().unwrap().into(), 5060);
+    let attacker = IpAddr::from(DemoNamespace::Attacker.ipv4().unwrap());
+    let target = SocketAddr::new(DemoNamespace::Host1.ipv4().unwrap().into(), 5060);
     let start = move || crate::traffic::Registrar::start_at(target, crate::traffic::with_accounts(1), None);
-    let _registrar = thread_in(&cluster.network, Place::Host1, start).join().unwrap();
+    let _registrar = thread_in(&cluster.network, DemoNamespace::Host1, start).join().unwrap();
     let wave = || {
         let before = verdicts_on_guesses(&cluster);
         let words = (0..WAVE).map(|number| format!("secret{number}")).collect();
@@ -87,25 +87,25 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
                 give_up: Duration::from_secs(3),
                 ..attack()
             },
-            ..guessing(target, Manner::Fpbx, words)
+            ..guessing(target, Tool::Fpbx, words)
         };
         let guesses =
-            thread_in(&cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
+            thread_in(&cluster.network, DemoNamespace::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
         let rejected = guesses.join().unwrap().rejected;
         wait_until("the sensor has a new verdict", || before < verdicts_on_guesses(&cluster));
-        wait_until("the guesser is blocked", || !cluster.blocks(Place::Host1).is_empty());
+        wait_until("the guesser is blocked", || !cluster.blocks(DemoNamespace::Host1).is_empty());
         rejected
     };
     let first = wave();
-    let agent = cluster.blocks(Place::Host1)[0]["user_agent"].clone();
+    let agent = cluster.blocks(DemoNamespace::Host1)[0]["user_agent"].clone();
     for _ in 0..2 {
-        output_of(&mut cluster.palisade(Place::Host2, &["unblock", &attacker.to_string()]));
+        output_of(&mut cluster.palisade(DemoNamespace::Host2, &["unblock", &attacker.to_string()]));
         wait_until("the guesser is unblocked", || {
-            Place::HOSTS.into_iter().all(|place| !cluster.kernel_holds(place, attacker))
+            DemoNamespace::HOSTS.into_iter().all(|place| !cluster.kernel_holds(place, attacker))
         });
         let again = wave();
         println!("{first} guesses at first, {again} after the unblock");
-        assert_eq!(cluster.blocks(Place::Host1)[0]["user_agent"], agent, "the new block names the tool, too");
+        assert_eq!(cluster.blocks(DemoNamespace::Host1)[0]["user_agent"], agent, "the new block names the tool, too");
     }
 }
 
@@ -121,7 +121,7 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
         return;
     }
     let mut cluster = WireCluster::start();
-    let client = cluster.api(Place::Host1);
+    let client = cluster.api(DemoNamespace::Host1);
     let address = |number: u16| Ipv4Addr::from_bits(0x1400_0000 + u32::from(number)).to_string();
     let block = move || {
         for first in (0..BLOCKS).step_by(usize::from(BATCH)) {
@@ -134,8 +134,8 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
             assert_eq!(answer.status, 201, "{}", answer.body);
         }
     };
-    thread_in(&cluster.network, Place::Host1, block).join().unwrap();
-    let held = |cluster: &WireCluster| cluster.rules(Place::Host1).matches("20.0.").count();
+    thread_in(&cluster.network, DemoNamespace::Host1, block).join().unwrap();
+    let held = |cluster: &WireCluster| cluster.rules(DemoNamespace::Host1).matches("20.0.").count();
     wait_until("the kernel holds all of them", || held(&cluster) == usize::from(BLOCKS));
 
     // The sensor reads from a pipe. Opening its other end blocks until the sensor has started.
@@ -143,7 +143,7 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
     let pipe = folder.path().join("packets");
     output_of(Command::new("/usr/bin/mkfifo").arg(&pipe));
     let playback = format!("[sensor]\nplayback = {:?}", pipe.display().to_string());
-    cluster.reboot(Place::Host1, |text| text.replace("[sensor]\ndevices = [\"eth0\"]", &playback));
+    cluster.reboot(DemoNamespace::Host1, |text| text.replace("[sensor]\ndevices = [\"eth0\"]", &playback));
     let _opened = OpenOptions::new().write(true).open(&pipe).unwrap();
     assert_eq!(held(&cluster), usize::from(BLOCKS), "the sensor has started before the blocks were restored");
 }
@@ -155,14 +155,14 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
         return;
     }
     let cluster = WireCluster::start();
-    let office = IpAddr::from(Place::Office.ipv4().unwrap());
-    let registrar_at = SocketAddr::new(Place::Host1.ipv4().unwrap().into(), 5060);
+    let office = IpAddr::from(DemoNamespace::Office.ipv4().unwrap());
+    let registrar_at = SocketAddr::new(DemoNamespace::Host1.ipv4().unwrap().into(), 5060);
     // Each phone is asked once a second. With more answers than that, a registrar on a busy machine
     // loses registrations, and the phones are never all registered at once.
     let accounts =
         RegistrarOptions { qualify: Some(Duration::from_secs(1)), ..crate::traffic::with_accounts(100) };
     let start = move || crate::traffic::Registrar::start_at(registrar_at, accounts, None);
-    let registrar = thread_in(&cluster.network, Place::Host1, start).join().unwrap();
+    let registrar = thread_in(&cluster.network, DemoNamespace::Host1, start).join().unwrap();
     let options = OfficeOptions {
         address: office,
         first_port: 0,
@@ -175,25 +175,25 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
         keep_alive: Some(Duration::from_millis(500)),
         spread: Duration::from_millis(500),
     };
-    let phones = thread_in(&cluster.network, Place::Office, move || Office::open(options)).join().unwrap();
+    let phones = thread_in(&cluster.network, DemoNamespace::Office, move || Office::open(options)).join().unwrap();
     wait_until("every phone has registered ten times", || {
         let figures = phones.figures();
         figures.registered == 100 && 1_000 <= figures.sum.successes
     });
-    assert!(!cluster.kernel_holds(Place::Host1, office));
-    assert_eq!(cluster.blocks(Place::Host2).len(), 0);
+    assert!(!cluster.kernel_holds(DemoNamespace::Host1, office));
+    assert_eq!(cluster.blocks(DemoNamespace::Host2).len(), 0);
     let figures = phones.close();
     assert_eq!(figures.registered, 100, "{figures:?}");
     // Registered phones are exempt from country blocks, also after the host has dropped nothing for
     // a while.
     let is_at_home = || {
-        let rules = cluster.rules(Place::Host1);
+        let rules = cluster.rules(DemoNamespace::Host1);
         rules.split("set ").any(|set| set.starts_with("home4") && set.contains(&office.to_string()))
     };
     wait_until("the office is exempt from country blocks", is_at_home);
-    output_of(&mut cluster.palisade(Place::Host1, &["panic-open"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open"]));
     assert!(!is_at_home());
-    output_of(&mut cluster.palisade(Place::Host1, &["panic-open", "--end"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open", "--end"]));
     wait_until("the office is exempt again", is_at_home);
     let (served, _) = registrar.end();
     println!("office: {} registrations, {} challenges, no block", served.registered, served.challenged);

@@ -8,7 +8,7 @@ use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
 use crate::wire_cluster::WireCluster;
@@ -24,9 +24,9 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     }
     let outside = "\n[outside]\nallow = [\"10.77.0.0/16\"]\n";
     let cluster = WireCluster::start_with(|text| text + outside);
-    let run = |words: &[&str]| output_of(&mut cluster.palisade(Place::Host2, words));
+    let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host2, words));
     let addresses = [ATTACKER, CUSTOMER].map(|address| address.parse::<IpAddr>().unwrap());
-    cluster.network.add_addresses(Place::Attacker, addresses).unwrap();
+    cluster.network.add_addresses(DemoNamespace::Attacker, addresses).unwrap();
     let file = Arc::new(Mutex::new(Some(format!(
         "# friends\n{ATTACKER} ; scans\n{CUSTOMER}\n0.0.0.0/0\n::/0\n10.0.0.0/8\n10.77.0.11\n10.77.0.12\n127.0.0.1\n"
     ))));
@@ -35,13 +35,13 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     run(&["allow", CUSTOMER]);
     run(&["feeds", "add", "friends", "http://10.77.0.50:8080/list.txt", "--lasts", "60s"]);
     wait_until("every host drops the attacker", || {
-        Place::HOSTS.iter().all(|place| {
+        DemoNamespace::HOSTS.iter().all(|place| {
             send(&cluster.network, CUSTOMER, *place);
             send(&cluster.network, ATTACKER, *place);
             0 < dropped(&cluster, *place)
         })
     });
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         let before = dropped(&cluster, place);
         (0..20).for_each(|_| send(&cluster.network, CUSTOMER, place));
         send(&cluster.network, ATTACKER, place);
@@ -63,7 +63,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     wait_until("the failure is shown", || run(&["feeds", "list"]).contains("the server says 404"));
     assert!(run(&["feeds", "list"]).contains("valid until"));
     wait_until("every kernel has removed the entries", || {
-        Place::HOSTS.iter().all(|place| !cluster.kernel_holds(*place, ATTACKER.parse().unwrap()))
+        DemoNamespace::HOSTS.iter().all(|place| !cluster.kernel_holds(*place, ATTACKER.parse().unwrap()))
     });
     assert!(run(&["feeds", "list"]).contains("expired at"));
 }
@@ -71,7 +71,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
 /// Serves the file from the office; responds with 404 while there is none.
 fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
     let listen = || TcpListener::bind("10.77.0.50:8080").unwrap();
-    let listener = thread_in(network, Place::Office, listen).join().unwrap();
+    let listener = thread_in(network, DemoNamespace::Office, listen).join().unwrap();
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
@@ -88,16 +88,16 @@ fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
 }
 
 /// Sends a packet from this address to a host's SIP port.
-fn send(network: &Namespaces, source: &str, place: Place) {
+fn send(network: &Namespaces, source: &str, place: DemoNamespace) {
     let (source, target) = (source.to_owned(), place.ipv4().unwrap());
-    let sending = thread_in(network, Place::Attacker, move || {
+    let sending = thread_in(network, DemoNamespace::Attacker, move || {
         UdpSocket::bind((source.as_str(), 0)).unwrap().send_to(b"\r\n\r\n", (target, 5060)).unwrap();
     });
     sending.join().unwrap();
 }
 
 /// Packets that a host dropped because a feed lists their source.
-fn dropped(cluster: &WireCluster, place: Place) -> u64 {
+fn dropped(cluster: &WireCluster, place: DemoNamespace) -> u64 {
     let rules = cluster.rules(place);
     let (_, counter) = rules.split_once("counter feeds4 {").unwrap();
     let packets = counter.split_once("packets ").unwrap().1;

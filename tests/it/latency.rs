@@ -17,8 +17,8 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 use serde_json::json;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
-use traffic::namespaces::Place;
+use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
+use traffic::namespaces::DemoNamespace;
 use traffic::probe::RunId;
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
@@ -47,24 +47,24 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     let runs: u8 = asked.unwrap_or(FEW).min(MOST);
     let cluster = WireCluster::start();
     // With this rule the fourth neighbour would be blocked before its tenth rejection.
-    output_of(&mut cluster.palisade(Place::Host1, &["settings", "rule", "distributed-guessing", "off"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "rule", "distributed-guessing", "off"]));
     let lost: u8 =
         std::env::var("PALISADE_LATENCY_LOSS").ok().and_then(|lost| lost.parse().ok()).unwrap_or(0);
-    for place in Place::HOSTS.into_iter().filter(|_| 0 < lost) {
+    for place in DemoNamespace::HOSTS.into_iter().filter(|_| 0 < lost) {
         let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
         drop_packets(&cluster, place, &[Hook::Input], &which);
     }
     let mut delays: [Vec<Duration>; 3] = Default::default();
     for run in 0..runs {
         let attacker = IpAddr::from([10, 77, 0, 100 + run]);
-        cluster.network.add_addresses(Place::Attacker, [attacker]).unwrap();
+        cluster.network.add_addresses(DemoNamespace::Attacker, [attacker]).unwrap();
         for (delay, all) in measure(&cluster, u32::from(run), attacker).into_iter().zip(&mut delays) {
             all.push(delay);
         }
     }
-    for (place, delays) in Place::HOSTS.into_iter().zip(delays) {
+    for (place, delays) in DemoNamespace::HOSTS.into_iter().zip(delays) {
         assert_eq!(delays.len(), usize::from(runs));
-        let host = if place == Place::Host1 { "detecting" } else { "notified" };
+        let host = if place == DemoNamespace::Host1 { "detecting" } else { "notified" };
         let millis: Vec<f64> = delays.iter().map(|delay| delay.as_secs_f64() * 1e3).collect();
         println!("{}", json!({ "host": host, "lost_percent": lost, "ms": millis }));
     }
@@ -73,21 +73,21 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
 /// Measures one attack from its own address; returns the delay on each host.
 pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Duration; 3] {
     let network = &cluster.network;
-    let address = |place: Place| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
+    let address = |place: DemoNamespace| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
     let stop = Stop::new();
     let sinks = start_sinks(network, &stop);
-    let listen = address(Place::Host1);
+    let listen = address(DemoNamespace::Host1);
     let start = move || Registrar::start_at(listen, with_accounts(u32::from(MOST)), None);
-    let mut registrar = thread_in(network, Place::Host1, start).join().unwrap();
+    let mut registrar = thread_in(network, DemoNamespace::Host1, start).join().unwrap();
     let prober_stop = Stop::new();
     let options = ProberOptions {
         run: RunId(run),
         source: SocketAddr::new(attacker, 5999),
-        targets: Place::HOSTS.map(address).to_vec(),
+        targets: DemoNamespace::HOSTS.map(address).to_vec(),
         pace: PACE,
         numbers: prober::NUMBERS,
     };
-    let prober = thread_in(network, Place::Attacker, {
+    let prober = thread_in(network, DemoNamespace::Attacker, {
         let stop = prober_stop.clone();
         move || prober::run(&options, &stop).unwrap()
     });
@@ -96,12 +96,12 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     // busy machine the silence may also be that of a late registrar.
     wait_until("ten guesses are rejected", || {
         let guessing = guesses(listen, attacker, run);
-        thread_in(network, Place::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
+        thread_in(network, DemoNamespace::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
             .join()
             .unwrap();
         10 <= registrar.figures().rejected
     });
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         wait_until("every kernel holds the attacker", || cluster.kernel_holds(place, attacker));
     }
     prober_stop.end();
@@ -130,10 +130,10 @@ fn guesses(target: SocketAddr, attacker: IpAddr, run: u32) -> GuessOptions {
         },
         target,
         account: (1_001 + run).to_string(),
-        words: Words::Numbers { first: 1_000, digits: 4 },
+        wordlist: Wordlist::Numbers { first: 1_000, digits: 4 },
         // A tool without a known user agent: the number of rejections must trigger the rule, not
         // the name.
-        manner: Manner::Fpbx,
+        tool: Tool::Fpbx,
     }
 }
 

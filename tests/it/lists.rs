@@ -5,7 +5,7 @@
 
 use std::net::Ipv4Addr;
 
-use traffic::namespaces::Place;
+use traffic::namespaces::DemoNamespace;
 
 use crate::cluster::Cluster;
 use crate::support::{Scratch, may_make_namespaces, output_of, wait_until};
@@ -18,8 +18,8 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
         return;
     }
     let cluster = WireCluster::start();
-    let run = |words: &[&str]| output_of(&mut cluster.palisade(Place::Host1, words));
-    let holds = |network: &str| Place::HOSTS.map(|place| cluster.rules(place).contains(network));
+    let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host1, words));
+    let holds = |network: &str| DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(network));
 
     let (lasting, short) = ("198.51.100.0/24", "203.0.113.0/24");
     let said = run(&["deny", lasting, "2001:db8:bad::/48", "--note", "noisy"]);
@@ -87,16 +87,16 @@ fn a_long_list_reaches_every_kernel_and_is_exported_unchanged() {
     std::fs::write(&file, &text).unwrap();
     let import = |more: &[&str]| {
         let words = [&["deny", "import", file.to_str().unwrap()], more].concat();
-        output_of(&mut cluster.palisade(Place::Host1, &words))
+        output_of(&mut cluster.palisade(DemoNamespace::Host1, &words))
     };
     assert!(import(&["--dry-run"]).contains("20000 would be added"));
     assert!(import(&[]).contains("20000 added"));
     assert!(import(&[]).contains("0 added, 0 changed, 20000 unchanged"));
     let last = "20.0.156.62";
     wait_until("every kernel has the last address", || {
-        Place::HOSTS.map(|place| cluster.rules(place).contains(last)) == [true; 3]
+        DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(last)) == [true; 3]
     });
-    assert!(output_of(&mut cluster.palisade(Place::Host1, &["deny", "export"])) == text);
-    let listed = output_of(&mut cluster.palisade(Place::Host1, &["deny", "list"]));
+    assert!(output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", "export"])) == text);
+    let listed = output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", "list"]));
     assert!(listed.ends_with("and 19000 more: `palisade deny export` prints them all\n"), "{}", listed.len());
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use palisade::runtime::storage::data_dir::METRICS_TOKEN;
-use traffic::namespaces::Place;
+use traffic::namespaces::DemoNamespace;
 
 use crate::latency;
 use crate::support::{may_make_namespaces, not_run, thread_in, wait_until};
@@ -26,7 +26,7 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     }
     let cluster = WireCluster::start();
     let attacker = IpAddr::from([10, 77, 0, 100]);
-    cluster.network.add_addresses(Place::Attacker, [attacker]).unwrap();
+    cluster.network.add_addresses(DemoNamespace::Attacker, [attacker]).unwrap();
     latency::measure(&cluster, 0, attacker);
 
     let mut text = String::new();
@@ -86,8 +86,8 @@ pub(crate) fn checked(cluster: &WireCluster) -> String {
 
 /// All metrics of the first host.
 pub(crate) fn of_first_host(cluster: &WireCluster) -> String {
-    let data = cluster.data(Place::Host1);
-    thread_in(&cluster.network, Place::Host1, move || scrape(&data)).join().unwrap()
+    let data = cluster.data(DemoNamespace::Host1);
+    thread_in(&cluster.network, DemoNamespace::Host1, move || scrape(&data)).join().unwrap()
 }
 
 /// Reads the metrics with the host's token for monitoring.

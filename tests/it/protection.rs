@@ -6,7 +6,7 @@
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
 use ipnet::IpNet;
-use traffic::namespaces::Place;
+use traffic::namespaces::DemoNamespace;
 
 use crate::cluster::Cluster;
 use crate::geo::digest_of;
@@ -56,7 +56,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     // Newer than a database that may be installed on this machine.
     std::fs::write(&file, sensors::fuzzing::sample_countries(&networks, now())).unwrap();
     let run = |words: &[&str]| {
-        let done = cluster.palisade(Place::Host1, words).output().unwrap();
+        let done = cluster.palisade(DemoNamespace::Host1, words).output().unwrap();
         String::from_utf8([done.stdout, done.stderr].concat()).unwrap()
     };
     let said = run(&["geo", "update", "--confirm", "--file", file.to_str().unwrap()]);
@@ -65,7 +65,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     // Until then, an installed database may give other countries.
     let digest = digest_of(&file);
     wait_until("every host uses the database", || {
-        cluster.status(Place::Host1).to_string().matches(&digest).count() == 3
+        cluster.status(DemoNamespace::Host1).to_string().matches(&digest).count() == 3
     });
     let refused = run(&["settings", "geo", "deny", "CN", "DE"]);
     assert!(refused.contains(refusal), "{refused}");
@@ -74,16 +74,16 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     let tried = run(&["settings", "geo", "deny", "cn", "de", "--confirm"]);
     assert!(tried.contains("geo: deny CN, DE") && tried.contains("palisade settings confirm"), "{tried}");
     let holds = |place| cluster.rules(place).contains("10.0.0.0/8");
-    wait_until("every kernel holds the country's networks", || Place::HOSTS.map(holds) == [true; 3]);
-    let victim = Place::Host1.ipv4().unwrap();
+    wait_until("every kernel holds the country's networks", || DemoNamespace::HOSTS.map(holds) == [true; 3]);
+    let victim = DemoNamespace::Host1.ipv4().unwrap();
     let counted = || {
-        let rules = cluster.rules(Place::Host1);
+        let rules = cluster.rules(DemoNamespace::Host1);
         let counter = rules.split("counter countries4").nth(1).unwrap().trim_start_matches(" {").trim_start();
         !counter.starts_with("packets 0 ")
     };
     wait_until("the attacker's packets are dropped by country", || {
         let send = format!("echo hello > /dev/udp/{victim}/5060");
-        output_of(cluster.network.run_in(Place::Attacker, "/bin/bash").args(["-c", &send]));
+        output_of(cluster.network.run_in(DemoNamespace::Attacker, "/bin/bash").args(["-c", &send]));
         counted()
     });
     wait_until("hosts stay connected, whatever their country", || cluster.is_whole());
@@ -91,7 +91,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     assert!(run(&["settings", "confirm"]).contains("the countries are confirmed"));
     assert!(run(&["settings", "confirm"]).contains("no change is on trial"));
     assert!(run(&["settings", "geo", "off"]).contains("geo: off"));
-    wait_until("every kernel has removed the networks", || Place::HOSTS.map(holds) == [false; 3]);
+    wait_until("every kernel has removed the networks", || DemoNamespace::HOSTS.map(holds) == [false; 3]);
 }
 
 #[test]
@@ -102,41 +102,41 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     }
     let cluster = WireCluster::start();
     let attacker: IpAddr = "198.51.100.7".parse().unwrap();
-    let holds = || Place::HOSTS.map(|place| cluster.kernel_holds(place, attacker));
-    output_of(&mut cluster.palisade(Place::Host1, &["block", &attacker.to_string()]));
+    let holds = || DemoNamespace::HOSTS.map(|place| cluster.kernel_holds(place, attacker));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker.to_string()]));
     wait_until("every kernel drops it", || holds() == [true; 3]);
 
-    let said = output_of(&mut cluster.palisade(Place::Host2, &["panic-open", "--note", "phones are silent"]));
+    let said = output_of(&mut cluster.palisade(DemoNamespace::Host2, &["panic-open", "--note", "phones are silent"]));
     assert!(said.contains("drops nothing any more"), "{said}");
-    assert!(!cluster.rules(Place::Host2).contains("palisade"), "the table is gone at once");
-    let status = || cluster.status(Place::Host1).to_string();
+    assert!(!cluster.rules(DemoNamespace::Host2).contains("palisade"), "the table is gone at once");
+    let status = || cluster.status(DemoNamespace::Host1).to_string();
     wait_until("the other hosts see the reason", || {
         status().contains("made this host drop nothing (phones are silent)")
     });
-    output_of(&mut cluster.palisade(Place::Host1, &["block", "198.51.100.8"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", "198.51.100.8"]));
     wait_until("the other hosts still drop", || {
-        cluster.kernel_holds(Place::Host3, "198.51.100.8".parse().unwrap())
+        cluster.kernel_holds(DemoNamespace::Host3, "198.51.100.8".parse().unwrap())
     });
-    assert!(!cluster.rules(Place::Host2).contains("palisade"));
-    let explained = || output_of(&mut cluster.palisade(Place::Host2, &["explain", "198.51.100.8"]));
+    assert!(!cluster.rules(DemoNamespace::Host2).contains("palisade"));
+    let explained = || output_of(&mut cluster.palisade(DemoNamespace::Host2, &["explain", "198.51.100.8"]));
     wait_until("`explain` shows that this host drops nothing", || {
         explained().starts_with("This host drops nothing since ")
     });
     assert!(explained().contains("opened it (\"phones are silent\")"), "{}", explained());
 
-    output_of(&mut cluster.palisade(Place::Host2, &["panic-open", "--end"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host2, &["panic-open", "--end"]));
     wait_until("the host drops all blocked addresses again", || holds() == [true; 3]);
     let log = || {
-        let data = cluster.data(Place::Host1);
+        let data = cluster.data(DemoNamespace::Host1);
         let words = ["log", "dump", "--data", data.to_str().unwrap()];
-        output_of(cluster.network.run_in(Place::Host1, crate::wire_cluster::binary()).args(words))
+        output_of(cluster.network.run_in(DemoNamespace::Host1, crate::wire_cluster::binary()).args(words))
     };
     wait_until("both changes are in the log", || log().matches("HostSwitched").count() == 2);
     assert!(log().contains("phones are silent"));
     let notes = ["first", "second", "third"];
     for note in notes {
-        output_of(&mut cluster.palisade(Place::Host2, &["panic-open", "--note", note]));
-        output_of(&mut cluster.palisade(Place::Host2, &["panic-open", "--end"]));
+        output_of(&mut cluster.palisade(DemoNamespace::Host2, &["panic-open", "--note", note]));
+        output_of(&mut cluster.palisade(DemoNamespace::Host2, &["panic-open", "--end"]));
     }
     wait_until("the log has each change, also one that ended before the host noticed it", || {
         let log = log();
@@ -146,7 +146,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
 }
 
 /// A socket in another place's namespace.
-fn socket_in(cluster: &WireCluster, place: Place, port: u16) -> UdpSocket {
+fn socket_in(cluster: &WireCluster, place: DemoNamespace, port: u16) -> UdpSocket {
     let bind = move || UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)).unwrap();
     let socket = thread_in(&cluster.network, place, bind).join().unwrap();
     socket.set_nonblocking(true).unwrap();
@@ -154,7 +154,7 @@ fn socket_in(cluster: &WireCluster, place: Place, port: u16) -> UdpSocket {
 }
 
 /// A tool of attackers sends to the SIP port of a host.
-fn scan(sender: &UdpSocket, place: Place) {
+fn scan(sender: &UdpSocket, place: DemoNamespace) {
     let victim = place.ipv4().unwrap();
     let from = "f: <sip:1@x>;tag=1\r\nt: <sip:1@x>\r\ni: a@x\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\n";
     let via = "v: SIP/2.0/UDP x;branch=z9hG4bK1\r\nUser-Agent: friendly-scanner\r\nl: 0\r\n\r\n";
@@ -163,7 +163,7 @@ fn scan(sender: &UdpSocket, place: Place) {
 }
 
 /// Asserts that a host drops what this sender sends, and that none of it reaches the SIP port.
-fn assert_dropped(cluster: &WireCluster, sender: &UdpSocket, place: Place, port: &UdpSocket) {
+fn assert_dropped(cluster: &WireCluster, sender: &UdpSocket, place: DemoNamespace, port: &UdpSocket) {
     while port.recv(&mut [0; 2_048]).is_ok() {}
     let before = cluster.dropped(place);
     wait_until("the host drops the attacker's packets", || {
@@ -180,37 +180,37 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
         return;
     }
     let mut cluster = WireCluster::start();
-    let ports = Place::HOSTS.map(|place| socket_in(&cluster, place, 5_060));
-    let [attacker, scanner] = [Place::Attacker, Place::Office].map(|place| socket_in(&cluster, place, 0));
+    let ports = DemoNamespace::HOSTS.map(|place| socket_in(&cluster, place, 5_060));
+    let [attacker, scanner] = [DemoNamespace::Attacker, DemoNamespace::Office].map(|place| socket_in(&cluster, place, 0));
     let [attacks_from, scans_from] =
-        [Place::Attacker, Place::Office].map(|place| IpAddr::from(place.ipv4().unwrap()));
-    let holds = |cluster: &WireCluster, source| Place::HOSTS.map(|place| cluster.kernel_holds(place, source));
-    output_of(&mut cluster.palisade(Place::Host1, &["block", &attacks_from.to_string()]));
+        [DemoNamespace::Attacker, DemoNamespace::Office].map(|place| IpAddr::from(place.ipv4().unwrap()));
+    let holds = |cluster: &WireCluster, source| DemoNamespace::HOSTS.map(|place| cluster.kernel_holds(place, source));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacks_from.to_string()]));
     wait_until("every kernel drops the attacker", || holds(&cluster, attacks_from) == [true; 3]);
-    assert_dropped(&cluster, &attacker, Place::Host2, &ports[1]);
+    assert_dropped(&cluster, &attacker, DemoNamespace::Host2, &ports[1]);
 
     let said = output_of(
-        &mut cluster.palisade(Place::Host1, &["host", "exclude", "host2", "--note", "another firewall"]),
+        &mut cluster.palisade(DemoNamespace::Host1, &["host", "exclude", "host2", "--note", "another firewall"]),
     );
     assert!(said.contains("drops nothing any more"), "{said}");
     let gets_through = |sender: &UdpSocket| {
         wait_until("the attacker gets through on the excluded host", || {
-            scan(sender, Place::Host2);
+            scan(sender, DemoNamespace::Host2);
             ports[1].recv(&mut [0; 2_048]).is_ok()
         });
     };
     gets_through(&attacker);
-    assert_dropped(&cluster, &attacker, Place::Host1, &ports[0]);
-    assert_dropped(&cluster, &attacker, Place::Host3, &ports[2]);
+    assert_dropped(&cluster, &attacker, DemoNamespace::Host1, &ports[0]);
+    assert_dropped(&cluster, &attacker, DemoNamespace::Host3, &ports[2]);
 
     // A new attacker is found on the excluded host, which does not drop it for a moment either.
     wait_until("the other hosts drop what the excluded one finds", || {
-        scan(&scanner, Place::Host2);
+        scan(&scanner, DemoNamespace::Host2);
         holds(&cluster, scans_from) == [true, false, true]
     });
     gets_through(&scanner);
 
-    cluster.reboot(Place::Host2, |configuration| configuration);
+    cluster.reboot(DemoNamespace::Host2, |configuration| configuration);
     let is_excluded = |asked| {
         let status = cluster.status(asked);
         let host = &status["hosts"][1];
@@ -223,12 +223,12 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     };
     // Another host may still show what it heard before the restart.
     wait_until("the host is excluded after a restart", || {
-        is_excluded(Place::Host2) && is_excluded(Place::Host3)
+        is_excluded(DemoNamespace::Host2) && is_excluded(DemoNamespace::Host3)
     });
     gets_through(&attacker);
     assert_eq!(holds(&cluster, attacks_from), [true, false, true]);
 
-    output_of(&mut cluster.palisade(Place::Host3, &["host", "include", "host2"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host3, &["host", "include", "host2"]));
     wait_until("every kernel drops the attacker again", || holds(&cluster, attacks_from) == [true; 3]);
-    assert_dropped(&cluster, &attacker, Place::Host2, &ports[1]);
+    assert_dropped(&cluster, &attacker, DemoNamespace::Host2, &ports[1]);
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 use crate::cluster::Cluster;
 use crate::support::{KilledOnDrop, may_make_namespaces, output_of, thread_in, wait_until};
@@ -31,7 +31,7 @@ struct Systems {
 impl Systems {
     fn start(network: &Namespaces) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let threads = [Place::Host1, Place::Office, Place::Attacker].map(|place| {
+        let threads = [DemoNamespace::Host1, DemoNamespace::Office, DemoNamespace::Attacker].map(|place| {
             let stop = Arc::clone(&stop);
             thread_in(network, place, move || answer(&stop))
         });
@@ -62,32 +62,32 @@ fn answer(stop: &AtomicBool) {
 /// Turns the office into a guest on a bridge of host 1, and the attacker's namespace into a routed
 /// guest.
 fn connect_guests(network: &Namespaces) {
-    let ip = |place: Place, words: &str| {
+    let ip = |place: DemoNamespace, words: &str| {
         let namespace = network.name(place);
         output_of(Command::new("ip").args(["-n", &namespace]).args(words.split(' ')));
     };
-    for (place, device) in [(Place::Office, "guest0"), (Place::Attacker, "routed0")] {
+    for (place, device) in [(DemoNamespace::Office, "guest0"), (DemoNamespace::Attacker, "routed0")] {
         let namespace = network.name(place);
         ip(place, "link set eth0 down");
-        ip(Place::Host1, &format!("link add {device} type veth peer name eth1 netns {namespace}"));
-        ip(Place::Host1, &format!("link set {device} up"));
+        ip(DemoNamespace::Host1, &format!("link add {device} type veth peer name eth1 netns {namespace}"));
+        ip(DemoNamespace::Host1, &format!("link set {device} up"));
         ip(place, "link set eth1 up");
     }
-    ip(Place::Host1, "link add br1 type bridge forward_delay 0");
-    ip(Place::Host1, "link set br1 up");
-    ip(Place::Host1, "address flush dev eth0");
-    ip(Place::Host1, "link set eth0 master br1");
-    ip(Place::Host1, "link set guest0 master br1");
-    ip(Place::Host1, "address add 10.77.0.11/24 dev br1");
-    ip(Place::Office, "address add 10.77.0.20/24 dev eth1");
-    ip(Place::Host1, "address add 192.168.77.1/24 dev routed0");
-    ip(Place::Attacker, "address add 192.168.77.2/24 dev eth1");
-    ip(Place::Attacker, "route add default via 192.168.77.1");
-    for tester in [Place::Host2, Place::Host3] {
+    ip(DemoNamespace::Host1, "link add br1 type bridge forward_delay 0");
+    ip(DemoNamespace::Host1, "link set br1 up");
+    ip(DemoNamespace::Host1, "address flush dev eth0");
+    ip(DemoNamespace::Host1, "link set eth0 master br1");
+    ip(DemoNamespace::Host1, "link set guest0 master br1");
+    ip(DemoNamespace::Host1, "address add 10.77.0.11/24 dev br1");
+    ip(DemoNamespace::Office, "address add 10.77.0.20/24 dev eth1");
+    ip(DemoNamespace::Host1, "address add 192.168.77.1/24 dev routed0");
+    ip(DemoNamespace::Attacker, "address add 192.168.77.2/24 dev eth1");
+    ip(DemoNamespace::Attacker, "route add default via 192.168.77.1");
+    for tester in [DemoNamespace::Host2, DemoNamespace::Host3] {
         ip(tester, "route add 192.168.77.0/24 via 10.77.0.11");
     }
     let forward = "echo 1 > /proc/sys/net/ipv4/ip_forward";
-    output_of(network.run_in(Place::Host1, "/bin/sh").args(["-c", forward]));
+    output_of(network.run_in(DemoNamespace::Host1, "/bin/sh").args(["-c", forward]));
 }
 
 fn start() -> (WireCluster, Systems) {
@@ -103,7 +103,7 @@ fn ended(Output { status, stdout, stderr }: Output) -> (Option<i32>, String) {
     (status.code(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
 }
 
-fn selftest(cluster: &WireCluster, place: Place, words: &[&str]) -> (Option<i32>, String) {
+fn selftest(cluster: &WireCluster, place: DemoNamespace, words: &[&str]) -> (Option<i32>, String) {
     ended(cluster.palisade(place, &[&["selftest"], words].concat()).output().unwrap())
 }
 
@@ -118,12 +118,12 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
         return;
     }
     let (mut cluster, _systems) = start();
-    let (code, said) = selftest(&cluster, Place::Host1, &[]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(code == Some(0) && SYSTEMS.iter().all(|system| says(&said, system, "passed")), "{code:?} {said}");
-    let (code, said) = selftest(&cluster, Place::Host2, &["host1", "--format", "json"]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host2, &["host1", "--format", "json"]);
     assert!(code == Some(0) && said.matches("\"outcome\":\"passed\"").count() == 3, "{code:?} {said}");
     wait_until("another host shows the result", || {
-        let status = ended(cluster.palisade(Place::Host3, &["cluster", "status"]).output().unwrap()).1;
+        let status = ended(cluster.palisade(DemoNamespace::Host3, &["cluster", "status"]).output().unwrap()).1;
         SYSTEMS.iter().all(|system| says(&status, "host1: ", &format!("{system} is protected, tested 20")))
     });
 
@@ -131,42 +131,42 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     deny_new_address(&cluster, "10.77.0.121");
     assert!(!is_answered(&cluster, "10.77.0.121"));
 
-    output_of(&mut cluster.palisade(Place::Host2, &["host", "exclude", "host1", "--note", "repairs"]));
-    let watches = || cluster.status(Place::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
+    output_of(&mut cluster.palisade(DemoNamespace::Host2, &["host", "exclude", "host1", "--note", "repairs"]));
+    let watches = || cluster.status(DemoNamespace::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
     wait_until("the host is excluded", watches);
-    let (code, said) = selftest(&cluster, Place::Host1, &[]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
     let is_explained = |system| says(&said, system, "excluded this host from protection (repairs)");
     assert!(code == Some(1) && SYSTEMS.into_iter().all(is_explained), "{said}");
-    output_of(&mut cluster.palisade(Place::Host2, &["host", "include", "host1"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host2, &["host", "include", "host1"]));
     wait_until("the host blocks again", || cluster.is_whole());
 
-    output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "watch"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "watch"]));
     wait_until("the host only watches", watches);
-    let (code, said) = selftest(&cluster, Place::Host1, &[]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
-    output_of(&mut cluster.palisade(Place::Host1, &["settings", "mode", "block"]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "block"]));
     wait_until("the hosts block again", || cluster.is_whole());
 
     let status =
-        |cluster: &WireCluster| ended(cluster.palisade(Place::Host3, &["status"]).output().unwrap()).1;
+        |cluster: &WireCluster| ended(cluster.palisade(DemoNamespace::Host3, &["status"]).output().unwrap()).1;
     assert!(!status(&cluster).contains("no effect"), "a block that works proves no failure");
 
     // Another program keeps emptying the table.
     let flush = "while :; do nft flush table netdev palisade; done";
     let shell =
-        cluster.network.run_in(Place::Host1, "/bin/sh").args(["-c", flush]).stderr(Stdio::null()).spawn();
+        cluster.network.run_in(DemoNamespace::Host1, "/bin/sh").args(["-c", flush]).stderr(Stdio::null()).spawn();
     let _flushing = KilledOnDrop(shell.unwrap());
-    let (code, said) = selftest(&cluster, Place::Host1, &[]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
     assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
     drop(_flushing);
 
     // The firewall covers only the guest's port of the bridge, but attackers arrive through another
     // port.
-    cluster.reboot(Place::Host1, |text| {
+    cluster.reboot(DemoNamespace::Host1, |text| {
         text.replace("[firewall]\ndevices = [\"eth0\"]", "[firewall]\ndevices = [\"guest0\"]")
     });
     wait_until("the host is connected again", || cluster.is_whole());
-    let (code, said) = selftest(&cluster, Place::Host1, &[]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
     let is_open = says(&said, SYSTEMS[0], "NOT protected") && said.contains("firewall.devices");
     assert!(code == Some(1) && is_open, "{said}");
 
@@ -182,11 +182,11 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
 /// Gives the wire an address, and puts that on the denylist.
 fn deny_new_address(cluster: &WireCluster, source: &str) {
     let mut ip = Command::new("ip");
-    ip.args(["-n", &cluster.network.name(Place::Wire), "address", "add"]);
+    ip.args(["-n", &cluster.network.name(DemoNamespace::Wire), "address", "add"]);
     output_of(ip.args([&format!("{source}/24"), "dev", "br0"]));
-    output_of(&mut cluster.palisade(Place::Host1, &["deny", source]));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", source]));
     wait_until("the kernel holds the address", || {
-        let mut nft = cluster.network.run_in(Place::Host1, "/usr/sbin/nft");
+        let mut nft = cluster.network.run_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "denied4"])).contains(source)
     });
 }
@@ -206,20 +206,20 @@ fn is_answered(cluster: &WireCluster, source: &'static str) -> bool {
             socket.recv(&mut [0; 1_024]).is_ok()
         })
     };
-    thread_in(&cluster.network, Place::Wire, ask).join().unwrap()
+    thread_in(&cluster.network, DemoNamespace::Wire, ask).join().unwrap()
 }
 
 /// The guest answers on another port, and has a phone that uses TLS. Another host names both.
 fn check_unprotected_traffic(cluster: &WireCluster) {
     // The machine of host 2 is the phone. Its first address is the cluster's own.
     let phone = IpAddr::from([10, 77, 0, 120]);
-    cluster.network.add_addresses(Place::Host2, [phone]).unwrap();
+    cluster.network.add_addresses(DemoNamespace::Host2, [phone]).unwrap();
     let serve = move || {
         let socket = UdpSocket::bind("10.77.0.20:5160").unwrap();
         socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", (phone, 40_000)).unwrap();
         TcpListener::bind("10.77.0.20:5061").unwrap()
     };
-    let _listener = thread_in(&cluster.network, Place::Office, serve).join().unwrap();
+    let _listener = thread_in(&cluster.network, DemoNamespace::Office, serve).join().unwrap();
     let call = move || {
         let mut socket = TcpStream::connect("10.77.0.20:5061").unwrap();
         // The sensor reads only the headers of records: a ClientHello, its Finished, and data.
@@ -228,25 +228,25 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
     };
     let route = |verb| {
         let mut ip = Command::new("ip");
-        ip.args(["-n", &cluster.network.name(Place::Host2), "route", verb]);
+        ip.args(["-n", &cluster.network.name(DemoNamespace::Host2), "route", verb]);
         output_of(ip.args("10.77.0.20 dev eth0 src 10.77.0.120".split(' ')))
     };
     route("add");
-    thread_in(&cluster.network, Place::Host2, call).join().unwrap();
+    thread_in(&cluster.network, DemoNamespace::Host2, call).join().unwrap();
     route("delete");
 
     let said = |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
     let (tls, port) = ("TLS is not seen at 10.77.0.20:5061", "not seen at 10.77.0.20:5160");
     wait_until("another host names both ports", || {
-        let status = said(Place::Host3, "status");
+        let status = said(DemoNamespace::Host3, "status");
         // Host 2 may have seen the same, and then shares the line.
         says(&status, "- host1", tls) && says(&status, "- host1", port)
     });
-    let doctor = said(Place::Host1, "doctor");
+    let doctor = said(DemoNamespace::Host1, "doctor");
     assert!(says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port), "{doctor}");
     assert!(doctor.contains("`palisade settings set sip_ports 5060,5160`"), "{doctor}");
-    output_of(&mut cluster.palisade(Place::Host1, &["settings", "set", "sip_ports", "5060,5160"]));
-    wait_until("the port is watched", || !said(Place::Host1, "status").contains(port));
+    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "set", "sip_ports", "5060,5160"]));
+    wait_until("the port is watched", || !said(DemoNamespace::Host1, "status").contains(port));
 }
 
 #[test]
@@ -256,24 +256,24 @@ fn a_killed_self_test_leaves_no_drop_rule() {
     }
     let (cluster, _systems) = start();
     let dropped = || {
-        let mut nft = cluster.network.run_in(Place::Host1, "/usr/sbin/nft");
+        let mut nft = cluster.network.run_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "probe4"])).contains("elements")
     };
     let begin = || {
-        let mut command = cluster.palisade(Place::Host1, &["selftest"]);
+        let mut command = cluster.palisade(DemoNamespace::Host1, &["selftest"]);
         let command = KilledOnDrop(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
         wait_until("the kernel drops the tester's packets", dropped);
         command
     };
     let command = begin();
-    let (code, said) = selftest(&cluster, Place::Host2, &["host1"]);
+    let (code, said) = selftest(&cluster, DemoNamespace::Host2, &["host1"]);
     assert!(code == Some(3) && said.contains("is being tested already"), "{code:?} {said}");
     drop(command);
     wait_until("the host ends the test without the command", || !dropped());
-    wait_until("the host can be tested again", || selftest(&cluster, Place::Host1, &[]).0 == Some(0));
+    wait_until("the host can be tested again", || selftest(&cluster, DemoNamespace::Host1, &[]).0 == Some(0));
 
     let _command = begin();
-    cluster.signal(Place::Host1, "KILL");
+    cluster.signal(DemoNamespace::Host1, "KILL");
     wait_until("the kernel ends the drop rule without the host", || !dropped());
 }
 

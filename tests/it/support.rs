@@ -12,7 +12,7 @@ use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 /// Longest wait for a condition that must be reached. It only ends a test that hangs: on a busy
 /// machine, one full copy of a server with the debug program in it takes over a minute.
@@ -129,10 +129,10 @@ pub(crate) fn output_of(command: &mut Command) -> String {
 /// Runs `work` on a thread inside a namespace. Threads that it starts are in the namespace, too.
 pub(crate) fn thread_in<T: Send + 'static>(
     network: &Namespaces,
-    place: Place,
+    place: DemoNamespace,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
-    let door = network.door(place).unwrap();
+    let door = network.handle(place).unwrap();
     thread::spawn(move || {
         door.enter().unwrap();
         work()

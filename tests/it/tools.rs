@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use traffic::attackers::AttackOptions;
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
@@ -66,7 +66,7 @@ impl Kamailio {
 
     /// Starts Kamailio on port 5060 of both addresses of the place, over UDP and TCP. Waits until
     /// it responds to OPTIONS over UDP on each; it accepts TCP connections before that.
-    pub(crate) fn start(network: &Namespaces, place: Place, policy: Policy) -> Self {
+    pub(crate) fn start(network: &Namespaces, place: DemoNamespace, policy: Policy) -> Self {
         let run = Scratch::new("kamailio");
         let log = File::create(run.path().join("log")).unwrap();
         let addresses = [IpAddr::from(place.ipv4().unwrap()), IpAddr::from(place.ipv6().unwrap())]
@@ -112,7 +112,7 @@ impl Drop for Kamailio {
 }
 
 /// Whether a server in the place responds to OPTIONS from its own address.
-fn answers(network: &Namespaces, place: Place, server: SocketAddr) -> bool {
+fn answers(network: &Namespaces, place: DemoNamespace, server: SocketAddr) -> bool {
     let attack = AttackOptions {
         source: SocketAddr::new(server.ip(), 0),
         pace: Duration::from_millis(1),
@@ -196,7 +196,7 @@ impl Sipvicious {
         target: &str,
         options: &[&str],
     ) -> Command {
-        let mut command = network.run_in(Place::Attacker, self.folder.join(format!("sipvicious_{tool}")));
+        let mut command = network.run_in(DemoNamespace::Attacker, self.folder.join(format!("sipvicious_{tool}")));
         command.args(options);
         if target.contains("::") {
             command.arg("-6");
@@ -234,36 +234,36 @@ fn sipvicious_finds_accounts_and_passwords_of_kamailio() {
         return;
     };
     let network = Namespaces::create().unwrap();
-    let host = IpAddr::from(Place::Host1.ipv4().unwrap());
+    let host = IpAddr::from(DemoNamespace::Host1.ipv4().unwrap());
     let right = format!("{}   ", password_of("1002"));
     let mut words: Vec<String> = (0..150).map(|number| format!("word{number}")).collect();
     words.push(password_of("1002"));
 
-    let silent = Kamailio::start(&network, Place::Host1, Policy::Challenge);
+    let silent = Kamailio::start(&network, DemoNamespace::Host1, Policy::Challenge);
     assert!(tools.svmap(&network, "10.77.0.11-13").text.contains("10.77.0.11:5060"));
     let hopeless = tools.svwar(&network, host, "1000-1012", Force::StopIfHopeless);
     assert!(hopeless.text.contains("Set --force"), "{}", hopeless.text);
     let forced = tools.svwar(&network, host, "1000-1012", Force::GoOn);
     assert!(forced.text.contains("found nothing"), "{}", forced.text);
-    for address in [host, IpAddr::from(Place::Host1.ipv6().unwrap())] {
+    for address in [host, IpAddr::from(DemoNamespace::Host1.ipv6().unwrap())] {
         let cracked = tools.svcrack(&network, address, "1002", &words);
         assert!(cracked.text.contains(right.trim_end()), "{}", cracked.text);
         println!("svcrack at {address}: {} guesses in {:?}", words.len(), cracked.took);
     }
     drop(silent);
 
-    let telling = Kamailio::start(&network, Place::Host1, Policy::NotFound);
+    let telling = Kamailio::start(&network, DemoNamespace::Host1, Policy::NotFound);
     let found = tools.svwar(&network, host, "995-1012", Force::StopIfHopeless);
     assert!(found.text.contains("1010") && !found.text.contains("1011"), "{}", found.text);
     drop(telling);
 
-    let forbidding = Kamailio::start(&network, Place::Host1, Policy::Forbid);
+    let forbidding = Kamailio::start(&network, DemoNamespace::Host1, Policy::Forbid);
     assert!(!forbidding.log().contains("ERROR"), "{}", forbidding.log());
     let cracked = tools.svcrack(&network, host, "1002", &words);
     assert!(cracked.text.contains(right.trim_end()), "{}", cracked.text);
-    let inside = output_of(network.run_in(Place::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
+    let inside = output_of(network.run_in(DemoNamespace::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
     assert!(inside.contains("kamailio"), "{inside}");
     drop(forbidding);
-    let after = output_of(network.run_in(Place::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
+    let after = output_of(network.run_in(DemoNamespace::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
     assert!(!after.contains("kamailio"), "child processes are left: {after}");
 }

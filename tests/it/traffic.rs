@@ -16,17 +16,17 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use traffic::attackers::enumerate::{self, EnumerateOptions, Persistence};
-use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
+use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::attackers::{AttackFigures, AttackOptions, Ended};
+use traffic::attackers::{AttackStats, AttackOptions, Ended};
 use traffic::phones::Calls;
-use traffic::phones::office::{self, OfficeFigures, OfficeOptions};
+use traffic::phones::office::{self, OfficeStats, OfficeOptions};
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
 use traffic::probe::{ProbeNumber, RunId};
 use traffic::registrar::server::{Report, Server};
 use traffic::registrar::{
-    Incident, RegistrarFigures, RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts, password_of,
+    Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts, password_of,
 };
 use traffic::relay;
 use traffic::stop::Stop;
@@ -84,9 +84,9 @@ fn phones_with_expired_nonces_register_again() {
 #[test]
 fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
     for (manner, wrong_password, status) in [
-        (Manner::Svcrack, WrongPassword::Challenge, 401),
-        (Manner::SvcrackOneNonce, WrongPassword::Challenge, 401),
-        (Manner::Fpbx, WrongPassword::Forbid, 403),
+        (Tool::Svcrack, WrongPassword::Challenge, 401),
+        (Tool::SvcrackOneNonce, WrongPassword::Challenge, 401),
+        (Tool::Fpbx, WrongPassword::Forbid, 403),
     ] {
         let registrar = Registrar::start(RegistrarOptions { wrong_password, ..with_accounts(1) }, None);
         let mut words: Vec<String> = (0..20).map(|number| format!("secret{number}")).collect();
@@ -114,7 +114,7 @@ fn a_guesser_without_a_pace_waits_only_for_responses() {
     let mut words: Vec<String> = (0..500).map(|number| format!("secret{number}")).collect();
     words.push(password_of("1001"));
     let attack = AttackOptions { pace: Duration::ZERO, ..attack() };
-    let options = GuessOptions { attack, ..guessing(registrar.address, Manner::Svcrack, words) };
+    let options = GuessOptions { attack, ..guessing(registrar.address, Tool::Svcrack, words) };
     let figures = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!((figures.ended, figures.rejected, figures.unanswered), (Ended::Found, 500, 0));
 }
@@ -127,8 +127,8 @@ fn an_attacker_gives_up_without_responses() {
         attack,
         target: silent.local_addr().unwrap(),
         account: "1001".to_owned(),
-        words: Words::Numbers { first: 0, digits: 4 },
-        manner: Manner::Svcrack,
+        wordlist: Wordlist::Numbers { first: 0, digits: 4 },
+        tool: Tool::Svcrack,
     };
     let figures = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!((figures.ended, figures.answered), (Ended::Silence, 0));
@@ -184,7 +184,7 @@ fn the_tap_records_both_directions_under_documentation_addresses() {
         .address(address.ip(), "203.0.113.66".parse().unwrap());
     let tap = Tap::open(map, &files).unwrap();
     let registrar = Registrar::start_at(address, with_accounts(1), Some(tap.clone()));
-    let figures = guess_at(registrar.address, Manner::Svcrack, vec!["a".to_owned(), "b".to_owned()]);
+    let figures = guess_at(registrar.address, Tool::Svcrack, vec!["a".to_owned(), "b".to_owned()]);
     registrar.end();
 
     let bytes = fs::read(&files[0]).unwrap();
@@ -306,12 +306,12 @@ impl Registrar {
         let reports = self.reports.lock().unwrap();
         reports.iter().rev().find_map(|line| match line {
             Report::Arrived(arrived) => Some(arrived.clone()),
-            Report::Incident(_) | Report::Figures(_) => None,
+            Report::Incident(_) | Report::Stats(_) => None,
         })
     }
 
-    pub(crate) fn figures(&self) -> RegistrarFigures {
-        self.server.figures()
+    pub(crate) fn figures(&self) -> RegistrarStats {
+        self.server.stats()
     }
 
     /// Stops the registrar and waits for its last reports.
@@ -322,14 +322,14 @@ impl Registrar {
         }
     }
 
-    pub(crate) fn end(mut self) -> (RegistrarFigures, Vec<Incident>) {
+    pub(crate) fn end(mut self) -> (RegistrarStats, Vec<Incident>) {
         self.close();
         let reports = self.reports.lock().unwrap();
         let incidents = reports.iter().filter_map(|line| match line {
             Report::Incident(incident) => Some(incident.clone()),
-            Report::Figures(_) | Report::Arrived(_) => None,
+            Report::Stats(_) | Report::Arrived(_) => None,
         });
-        (self.server.figures(), incidents.collect())
+        (self.server.stats(), incidents.collect())
     }
 }
 
@@ -342,8 +342,8 @@ impl Drop for Registrar {
 /// An office of phones, running in its own thread.
 pub(crate) struct Office {
     stop: Stop,
-    latest: Arc<Mutex<OfficeFigures>>,
-    thread: JoinHandle<OfficeFigures>,
+    latest: Arc<Mutex<OfficeStats>>,
+    thread: JoinHandle<OfficeStats>,
 }
 
 impl Office {
@@ -353,7 +353,7 @@ impl Office {
 
     fn calling(options: OfficeOptions, calls: Option<Calls>) -> Self {
         let office = office::Office::open(&options, calls).unwrap();
-        let (stop, latest) = (Stop::new(), Arc::new(Mutex::new(OfficeFigures::default())));
+        let (stop, latest) = (Stop::new(), Arc::new(Mutex::new(OfficeStats::default())));
         let thread = thread::spawn({
             let (stop, latest) = (stop.clone(), Arc::clone(&latest));
             move || office.run(&stop, |figures| *latest.lock().unwrap() = figures).unwrap()
@@ -361,12 +361,12 @@ impl Office {
         Self { stop, latest, thread }
     }
 
-    pub(crate) fn figures(&self) -> OfficeFigures {
+    pub(crate) fn figures(&self) -> OfficeStats {
         self.stop.ask_for_report();
         *self.latest.lock().unwrap()
     }
 
-    pub(crate) fn close(self) -> OfficeFigures {
+    pub(crate) fn close(self) -> OfficeStats {
         self.stop.end();
         self.thread.join().unwrap()
     }
@@ -403,11 +403,11 @@ pub(crate) fn attack() -> AttackOptions {
     }
 }
 
-pub(crate) fn guessing(target: SocketAddr, manner: Manner, words: Vec<String>) -> GuessOptions {
-    GuessOptions { attack: attack(), target, account: "1001".to_owned(), words: Words::List(words), manner }
+pub(crate) fn guessing(target: SocketAddr, manner: Tool, words: Vec<String>) -> GuessOptions {
+    GuessOptions { attack: attack(), target, account: "1001".to_owned(), wordlist: Wordlist::List(words), tool: manner }
 }
 
-fn guess_at(target: SocketAddr, manner: Manner, words: Vec<String>) -> AttackFigures {
+fn guess_at(target: SocketAddr, manner: Tool, words: Vec<String>) -> AttackStats {
     guess::run(&guessing(target, manner, words), &Stop::new()).unwrap()
 }
 

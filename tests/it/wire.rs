@@ -13,8 +13,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use log_format::time::Timestamp;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner};
-use traffic::namespaces::{Namespaces, Place};
+use traffic::attackers::guess::{self, GuessOptions, Tool};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 use traffic::probe::RunId;
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
@@ -38,18 +38,18 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
     let mut network = Namespaces::create().unwrap();
     let other = Namespaces::create().unwrap();
     let names: BTreeSet<String> =
-        Place::ALL.iter().flat_map(|place| [network.name(*place), other.name(*place)]).collect();
-    assert_eq!(names.len(), 2 * Place::ALL.len(), "two networks have different names");
+        DemoNamespace::ALL.iter().flat_map(|place| [network.name(*place), other.name(*place)]).collect();
+    assert_eq!(names.len(), 2 * DemoNamespace::ALL.len(), "two networks have different names");
     assert!(names.is_subset(&namespaces()));
     assert_eq!(root_links(), before, "no link is visible outside of the namespaces");
     let extra: IpAddr = "10.77.0.101".parse().unwrap();
-    network.add_addresses(Place::Attacker, [extra]).unwrap();
-    assert!(network.add_addresses(Place::Attacker, [extra]).is_err(), "errors of `ip` are returned");
+    network.add_addresses(DemoNamespace::Attacker, [extra]).unwrap();
+    assert!(network.add_addresses(DemoNamespace::Attacker, [extra]).is_err(), "errors of `ip` are returned");
 
-    let v6 = IpAddr::from(Place::Attacker.ipv6().unwrap());
+    let v6 = IpAddr::from(DemoNamespace::Attacker.ipv6().unwrap());
     for (host, address, attacker) in [
-        (Place::Host1, IpAddr::from(Place::Host1.ipv4().unwrap()), extra),
-        (Place::Host2, IpAddr::from(Place::Host2.ipv6().unwrap()), v6),
+        (DemoNamespace::Host1, IpAddr::from(DemoNamespace::Host1.ipv4().unwrap()), extra),
+        (DemoNamespace::Host2, IpAddr::from(DemoNamespace::Host2.ipv6().unwrap()), v6),
     ] {
         wait_for_link(&network, address);
         let registrar = registrar_at(&network, host, address);
@@ -57,10 +57,10 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         let words = (0..10).map(|number| format!("secret{number}")).collect();
         let options = GuessOptions {
             attack: AttackOptions { source, ..attack() },
-            ..guessing(registrar.address, Manner::Svcrack, words)
+            ..guessing(registrar.address, Tool::Svcrack, words)
         };
         let guesses =
-            thread_in(&network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
+            thread_in(&network, DemoNamespace::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
         let figures = guesses.join().unwrap();
         assert_eq!((figures.rejected, figures.unanswered), (10, 0), "{address}");
         let tenth = registrar.end().1.into_iter().find_map(|incident| match incident {
@@ -81,32 +81,32 @@ fn the_prober_finds_the_first_dropped_probe() {
         return;
     }
     let network = Namespaces::create().unwrap();
-    let address = |place: Place| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
-    Place::HOSTS.into_iter().for_each(|place| wait_for_link(&network, address(place).ip()));
+    let address = |place: DemoNamespace| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
+    DemoNamespace::HOSTS.into_iter().for_each(|place| wait_for_link(&network, address(place).ip()));
     let stop = Stop::new();
     let sinks = start_sinks(&network, &stop);
-    let mut registrar = registrar_at(&network, Place::Host1, address(Place::Host1).ip());
+    let mut registrar = registrar_at(&network, DemoNamespace::Host1, address(DemoNamespace::Host1).ip());
 
     let prober_stop = Stop::new();
     let options = ProberOptions {
         run: RunId(1),
-        source: SocketAddr::new(Place::Attacker.ipv4().unwrap().into(), 5999),
-        targets: Place::HOSTS.map(address).to_vec(),
+        source: SocketAddr::new(DemoNamespace::Attacker.ipv4().unwrap().into(), 5999),
+        targets: DemoNamespace::HOSTS.map(address).to_vec(),
         pace: prober::PACE,
         numbers: prober::NUMBERS,
     };
-    let prober = thread_in(&network, Place::Attacker, {
+    let prober = thread_in(&network, DemoNamespace::Attacker, {
         let stop = prober_stop.clone();
         move || prober::run(&options, &stop).unwrap()
     });
     wait_for_probes(&registrar);
     let tip = now();
-    for place in [Place::Host1, Place::Host2] {
+    for place in [DemoNamespace::Host1, DemoNamespace::Host2] {
         nft(&network, place, BLOCK);
     }
     let blocked = now();
-    let before = dropped(&network, Place::Host2);
-    wait_until("the second host's kernel drops probes", || before + 100 < dropped(&network, Place::Host2));
+    let before = dropped(&network, DemoNamespace::Host2);
+    wait_until("the second host's kernel drops probes", || before + 100 < dropped(&network, DemoNamespace::Host2));
     prober_stop.end();
     let sent = prober.join().unwrap();
     stop.end();
@@ -114,7 +114,7 @@ fn the_prober_finds_the_first_dropped_probe() {
     registrar.close();
     let first = registrar.arrived().unwrap();
 
-    for (place, sent, arrived) in [(Place::Host1, &sent[0], &first), (Place::Host2, &sent[1], &second)] {
+    for (place, sent, arrived) in [(DemoNamespace::Host1, &sent[0], &first), (DemoNamespace::Host2, &sent[1], &second)] {
         let drop = first_drop_after(sent, arrived, tip).unwrap();
         let at = sent.at[drop.number.0 as usize];
         let next_after_block = sent.at.iter().find(|at| blocked <= **at).unwrap();
@@ -125,7 +125,7 @@ fn the_prober_finds_the_first_dropped_probe() {
     let missing = first_drop_after(&sent[2], &third, tip)
         .map_or(0, |drop| sent[2].at.len() as u64 - u64::from(drop.number.0));
     assert!(
-        missing <= overflowed(&network, Place::Host3),
+        missing <= overflowed(&network, DemoNamespace::Host3),
         "the third host blocks nothing, and lacks {missing}"
     );
     let took = sent[0].at.last().unwrap().since(sent[0].at[0]);
@@ -135,7 +135,7 @@ fn the_prober_finds_the_first_dropped_probe() {
 /// Starts a sink for probes on the second and the third host, and waits until both listen. Each
 /// reports the numbers that arrived when it is stopped.
 pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arrived>; 2] {
-    [Place::Host2, Place::Host3].map(|place| {
+    [DemoNamespace::Host2, DemoNamespace::Host3].map(|place| {
         let (listen, stop) = (SocketAddr::new(place.ipv4().unwrap().into(), 5060), stop.clone());
         let (reported, listens) = mpsc::channel();
         let sink = thread_in(network, place, move || {
@@ -166,10 +166,10 @@ fn wait_for_link(network: &Namespaces, host: IpAddr) {
     let refuses = move || {
         TcpStream::connect((host, 9)).is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
     };
-    thread_in(network, Place::Attacker, move || wait_until("the link is up", refuses)).join().unwrap();
+    thread_in(network, DemoNamespace::Attacker, move || wait_until("the link is up", refuses)).join().unwrap();
 }
 
-fn registrar_at(network: &Namespaces, place: Place, address: IpAddr) -> Registrar {
+fn registrar_at(network: &Namespaces, place: DemoNamespace, address: IpAddr) -> Registrar {
     let listen = SocketAddr::new(address, 5060);
     thread_in(network, place, move || Registrar::start_at(listen, with_accounts(1), None)).join().unwrap()
 }
@@ -179,7 +179,7 @@ pub(crate) fn now() -> Timestamp {
     Timestamp::ZERO.after(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO))
 }
 
-fn nft(network: &Namespaces, place: Place, rules: &str) {
+fn nft(network: &Namespaces, place: DemoNamespace, rules: &str) {
     let mut nft =
         network.run_in(place, "/usr/sbin/nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn().unwrap();
     nft.stdin.take().unwrap().write_all(rules.as_bytes()).unwrap();
@@ -187,7 +187,7 @@ fn nft(network: &Namespaces, place: Place, rules: &str) {
 }
 
 /// Datagrams that a host lost because a socket's buffer was full, as happens on a busy machine.
-fn overflowed(network: &Namespaces, place: Place) -> u64 {
+fn overflowed(network: &Namespaces, place: DemoNamespace) -> u64 {
     let counters = network.run_in(place, "/bin/cat").arg("/proc/net/snmp").output().unwrap();
     let text = String::from_utf8(counters.stdout).unwrap();
     let [names, values] =
@@ -196,7 +196,7 @@ fn overflowed(network: &Namespaces, place: Place) -> u64 {
     values.split(' ').nth(column).unwrap().parse().unwrap()
 }
 
-fn dropped(network: &Namespaces, place: Place) -> u64 {
+fn dropped(network: &Namespaces, place: DemoNamespace) -> u64 {
     let rules =
         output_of(network.run_in(place, "/usr/sbin/nft").args(["list", "table", "netdev", "measured"]));
     rules.split("counter packets ").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap()

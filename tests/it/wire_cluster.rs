@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use log_format::ids::ClusterId;
 use serde_json::Value;
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 use crate::cluster::ApiClient;
 use crate::support::{Scratch, output_of, print_last_lines, thread_in, wait_until};
@@ -33,7 +33,7 @@ pub(crate) struct WireCluster {
 }
 
 struct Host {
-    place: Place,
+    place: DemoNamespace,
     provisioned: Provisioned,
     process: Child,
 }
@@ -53,17 +53,17 @@ impl WireCluster {
     /// Like [`Self::start_with`], in existing namespaces.
     pub(crate) fn start_on(network: Namespaces, change: impl Fn(String) -> String) -> Self {
         let folder = Scratch::new("wire-cluster");
-        let hosts = Place::HOSTS.map(new_host).to_vec();
+        let hosts = DemoNamespace::HOSTS.map(new_host).to_vec();
         let cluster = NewCluster { id: ClusterId::new([9; 16]), hosts };
         let made = provision::provision(&cluster, &folder.path().join("cluster")).unwrap();
-        let hosts = Place::HOSTS.into_iter().zip(made).map(|(place, provisioned)| {
+        let hosts = DemoNamespace::HOSTS.into_iter().zip(made).map(|(place, provisioned)| {
             let configuration = fs::read_to_string(&provisioned.configuration).unwrap();
             fs::write(&provisioned.configuration, change(configuration)).unwrap();
             let process = serve(&network, &folder, place, &provisioned.configuration);
             Host { place, provisioned, process }
         });
         let cluster = Self { hosts: hosts.collect(), network, folder };
-        for place in Place::HOSTS {
+        for place in DemoNamespace::HOSTS {
             wait_until("the sensor captures", || cluster.log(place).contains("capture started"));
         }
         wait_until("the hosts have a leader and enforce blocks", || cluster.is_whole());
@@ -71,7 +71,7 @@ impl WireCluster {
     }
 
     /// Starts another cluster of one host at a place that has none, and waits until it leads.
-    pub(crate) fn add_other_cluster(&mut self, place: Place, name: &str, sections: &str) {
+    pub(crate) fn add_other_cluster(&mut self, place: DemoNamespace, name: &str, sections: &str) {
         let hosts = vec![NewHost { name: name.to_owned(), ..new_host(place) }];
         let cluster = NewCluster { id: ClusterId::new([8; 16]), hosts };
         let provisioned = provision::provision(&cluster, &self.folder.path().join(name)).unwrap().remove(0);
@@ -83,31 +83,31 @@ impl WireCluster {
     }
 
     /// The places that have a host, of any cluster.
-    pub(crate) fn places(&self) -> Vec<Place> {
+    pub(crate) fn places(&self) -> Vec<DemoNamespace> {
         self.hosts.iter().map(|host| host.place).collect()
     }
 
     /// The cluster's status according to a host, also during an election; `null` if the host does
     /// not respond.
-    pub(crate) fn status(&self, place: Place) -> Value {
+    pub(crate) fn status(&self, place: DemoNamespace) -> Value {
         self.get(place, "/cluster")
     }
 
     /// Reads from a host's API, which costs far less than a command; `null` if the host refuses or
     /// does not respond.
-    pub(crate) fn get(&self, place: Place, path: &str) -> Value {
+    pub(crate) fn get(&self, place: DemoNamespace, path: &str) -> Value {
         let (api, path) = (self.api(place), path.to_owned());
         thread_in(&self.network, place, move || api.get(&path)).join().unwrap().unwrap_or_default()
     }
 
     /// The first 200 items of a list of the API. Waits until the host answers.
-    pub(crate) fn items(&self, place: Place, path: &str) -> Vec<Value> {
+    pub(crate) fn items(&self, place: DemoNamespace, path: &str) -> Vec<Value> {
         let path = format!("{path}{}per=200", if path.contains('?') { '&' } else { '?' });
         serde_json::from_value(self.answer(place, &path)["items"].take()).unwrap()
     }
 
     /// Like [`Self::get`], but waits until the host answers.
-    pub(crate) fn answer(&self, place: Place, path: &str) -> Value {
+    pub(crate) fn answer(&self, place: DemoNamespace, path: &str) -> Value {
         let mut answer = Value::Null;
         wait_until(&format!("{place} answers {path}"), || {
             answer = self.get(place, path);
@@ -117,14 +117,14 @@ impl WireCluster {
     }
 
     pub(crate) fn is_whole(&self) -> bool {
-        let status = self.status(Place::Host1);
+        let status = self.status(DemoNamespace::Host1);
         let enforces = |host: &Value| host["status"] == "active" && host["firewall"]["mode"] == "enforcing";
         let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
         !status["leader"].is_null() && hosts.len() == 3 && hosts.iter().all(enforces)
     }
 
     /// A `palisade` command with this host's configuration, in its namespace.
-    pub(crate) fn palisade(&self, place: Place, words: &[&str]) -> Command {
+    pub(crate) fn palisade(&self, place: DemoNamespace, words: &[&str]) -> Command {
         let host = self.host(place);
         let mut command = self.network.run_in(place, binary());
         command.args(words).arg("--config").arg(&host.provisioned.configuration).stdin(Stdio::null());
@@ -132,34 +132,34 @@ impl WireCluster {
     }
 
     /// A client of a host's API, for threads inside its namespace.
-    pub(crate) fn api(&self, place: Place) -> ApiClient {
+    pub(crate) fn api(&self, place: DemoNamespace) -> ApiClient {
         ApiClient::new(SocketAddr::from(([127, 0, 0, 1], 8443)), &self.data(place))
     }
 
     /// A host's data directory.
-    pub(crate) fn data(&self, place: Place) -> PathBuf {
+    pub(crate) fn data(&self, place: DemoNamespace) -> PathBuf {
         self.host(place).provisioned.configuration.with_file_name("data")
     }
 
     /// What a host has logged since its last start.
-    pub(crate) fn log(&self, place: Place) -> String {
+    pub(crate) fn log(&self, place: DemoNamespace) -> String {
         fs::read_to_string(self.folder.path().join(format!("{place}.log"))).unwrap()
     }
 
     /// The id of a host's main process.
-    pub(crate) fn process_id(&self, place: Place) -> u32 {
+    pub(crate) fn process_id(&self, place: DemoNamespace) -> u32 {
         self.host(place).process.id()
     }
 
     /// Sends a signal to a host's process.
-    pub(crate) fn signal(&self, place: Place, name: &str) {
+    pub(crate) fn signal(&self, place: DemoNamespace, name: &str) {
         let process = self.process_id(place).to_string();
         output_of(Command::new("/usr/bin/kill").args(["-s", name, &process]));
     }
 
     /// Kills a host, empties its kernel's tables, as a reboot does, and starts it with a changed
     /// configuration.
-    pub(crate) fn reboot(&mut self, place: Place, change: impl FnOnce(String) -> String) {
+    pub(crate) fn reboot(&mut self, place: DemoNamespace, change: impl FnOnce(String) -> String) {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
         host.process.kill().unwrap();
         host.process.wait().unwrap();
@@ -172,20 +172,20 @@ impl WireCluster {
     }
 
     /// Kills a host, unless it has ended.
-    pub(crate) fn kill(&mut self, place: Place) {
+    pub(crate) fn kill(&mut self, place: DemoNamespace) {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
         let _ended = host.process.kill();
         let _waited = host.process.wait();
     }
 
     /// Starts a host that was killed.
-    pub(crate) fn restart(&mut self, place: Place) {
+    pub(crate) fn restart(&mut self, place: DemoNamespace) {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
         host.process = serve(&self.network, &self.folder, place, &host.provisioned.configuration);
     }
 
     /// Starts a host again with these variables in its environment.
-    pub(crate) fn restart_with(&mut self, place: Place, variables: &[(&str, &str)]) {
+    pub(crate) fn restart_with(&mut self, place: DemoNamespace, variables: &[(&str, &str)]) {
         self.kill(place);
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
         let mut command = serve_command(&self.network, &self.folder, place, &host.provisioned.configuration);
@@ -193,22 +193,22 @@ impl WireCluster {
     }
 
     /// Whether a host's process has exited.
-    pub(crate) fn has_exited(&mut self, place: Place) -> bool {
+    pub(crate) fn has_exited(&mut self, place: DemoNamespace) -> bool {
         let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
         host.process.try_wait().unwrap().is_some()
     }
 
-    fn host(&self, place: Place) -> &Host {
+    fn host(&self, place: DemoNamespace) -> &Host {
         self.hosts.iter().find(|host| host.place == place).unwrap()
     }
 
     /// The blocks that a host lists.
-    pub(crate) fn blocks(&self, place: Place) -> Vec<Value> {
+    pub(crate) fn blocks(&self, place: DemoNamespace) -> Vec<Value> {
         self.items(place, "/blocks")
     }
 
     /// Whether an address is in one of the sets that this host's kernel drops.
-    pub(crate) fn kernel_holds(&self, place: Place, address: IpAddr) -> bool {
+    pub(crate) fn kernel_holds(&self, place: DemoNamespace, address: IpAddr) -> bool {
         let rules = self.rules(place);
         // The `home` sets exempt addresses from country blocks; they do not drop.
         let rules = rules.split("set ").filter(|set| !set.starts_with("home")).collect::<String>();
@@ -217,7 +217,7 @@ impl WireCluster {
     }
 
     /// Packets that this host's XDP program and its nftables rules have dropped.
-    pub(crate) fn dropped(&self, place: Place) -> u64 {
+    pub(crate) fn dropped(&self, place: DemoNamespace) -> u64 {
         let status = self.status(place);
         let hosts = status["hosts"].as_array().unwrap();
         let host = hosts.iter().find(|host| host["name"] == place.to_string()).unwrap();
@@ -225,7 +225,7 @@ impl WireCluster {
     }
 
     /// The nftables rules of a host's kernel.
-    pub(crate) fn rules(&self, place: Place) -> String {
+    pub(crate) fn rules(&self, place: DemoNamespace) -> String {
         // `ip netns exec` would be a second program, and would copy all mounts.
         let list = || output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"]));
         thread_in(&self.network, place, list).join().unwrap()
@@ -256,11 +256,11 @@ pub(crate) fn dropped_early(said: &str) -> u64 {
     before.rsplit(' ').next().unwrap().parse().unwrap()
 }
 
-fn serve(network: &Namespaces, folder: &Scratch, place: Place, configuration: &Path) -> Child {
+fn serve(network: &Namespaces, folder: &Scratch, place: DemoNamespace, configuration: &Path) -> Child {
     serve_command(network, folder, place, configuration).spawn().unwrap()
 }
 
-fn serve_command(network: &Namespaces, folder: &Scratch, place: Place, configuration: &Path) -> Command {
+fn serve_command(network: &Namespaces, folder: &Scratch, place: DemoNamespace, configuration: &Path) -> Command {
     let log = File::create(folder.path().join(format!("{place}.log"))).unwrap();
     let mut serve = network.run_in(place, binary());
     serve.args(["serve", "--config"]).arg(configuration);
@@ -268,7 +268,7 @@ fn serve_command(network: &Namespaces, folder: &Scratch, place: Place, configura
     serve
 }
 
-fn new_host(place: Place) -> NewHost {
+fn new_host(place: DemoNamespace) -> NewHost {
     NewHost {
         name: place.to_string(),
         address: SocketAddr::new(place.ipv4().unwrap().into(), 7100),

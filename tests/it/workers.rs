@@ -16,8 +16,8 @@ use log_format::codec::encode_state;
 use log_format::event::PortRange;
 use sensors::LiveCapture;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner};
-use traffic::namespaces::{Namespaces, Place};
+use traffic::attackers::guess::{self, GuessOptions, Tool};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 use traffic::stop::Stop;
 
 use crate::metrics::of_host;
@@ -34,7 +34,7 @@ const SYS_PTRACE_AND_DAC_READ_SEARCH: u64 = 1 << 19 | 1 << 2;
 /// A build with debug assertions panics in the SIP reader on this.
 const POISON: &[u8] = b"OPTIONS sip:planted-panic@pbx SIP/2.0\r\nCall-ID: 1\r\nCSeq: 1 OPTIONS\r\n\r\n";
 const POISONED: u32 = 100;
-const HOST: Place = Place::Host1;
+const HOST: DemoNamespace = DemoNamespace::Host1;
 
 fn field(text: &str, name: &str) -> String {
     let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap();
@@ -75,9 +75,9 @@ fn guess_from(cluster: &WireCluster, source: IpAddr, numbers: Range<u32>) {
     let registrar = thread_in(&cluster.network, HOST, start).join().unwrap();
     let options = GuessOptions {
         attack: AttackOptions { source: SocketAddr::new(source, 5060), ..attack() },
-        ..guessing(target, Manner::Fpbx, numbers.map(|number| format!("secret{number}")).collect())
+        ..guessing(target, Tool::Fpbx, numbers.map(|number| format!("secret{number}")).collect())
     };
-    thread_in(&cluster.network, Place::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
+    thread_in(&cluster.network, DemoNamespace::Attacker, move || guess::run(&options, &Stop::new()).unwrap())
         .join()
         .unwrap();
     registrar.end();
@@ -91,7 +91,7 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
     }
     let mut cluster = WireCluster::start();
     let attackers: [IpAddr; 2] = [[10, 77, 0, 101].into(), [10, 77, 0, 102].into()];
-    cluster.network.add_addresses(Place::Attacker, attackers).unwrap();
+    cluster.network.add_addresses(DemoNamespace::Attacker, attackers).unwrap();
     let first = processes(&cluster);
     check_rights(&cluster, &first);
 
@@ -120,7 +120,7 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
         wait_until("every host drops and lists the address", || {
             let lists =
                 |place| cluster.blocks(place).iter().any(|block| block["address"] == address.to_string());
-            Place::HOSTS.into_iter().all(|place| cluster.kernel_holds(place, address) && lists(place))
+            DemoNamespace::HOSTS.into_iter().all(|place| cluster.kernel_holds(place, address) && lists(place))
         });
     }
 
@@ -273,7 +273,7 @@ fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
             socket.send_to(POISON, (HOST.ipv4().unwrap(), 5060)).unwrap();
         }
     };
-    thread_in(&cluster.network, Place::Office, poison).join().unwrap();
+    thread_in(&cluster.network, DemoNamespace::Office, poison).join().unwrap();
     wait_until("the panics are counted", || {
         of_host(cluster, "palisade_sensor_panics_total") == f64::from(POISONED)
     });

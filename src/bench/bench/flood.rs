@@ -16,7 +16,7 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Finding, Frame, LinkType, Policy};
 use serde::Serialize;
 
-use super::figure::{self, processor_time, rounded};
+use super::measurement::{self, processor_time, rounded};
 use super::sensors::{SECRET, as_number};
 
 /// The target of the flood.
@@ -46,7 +46,7 @@ struct Outcome {
 }
 
 #[derive(Serialize)]
-struct FloodFigure {
+struct FloodMeasurement {
     forged_sources: u32,
     messages: u64,
     peak_memory_mib: f64,
@@ -76,10 +76,10 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
     }
     let spent = processor_time()?.saturating_sub(started).as_secs_f64().max(1e-9);
     let peak = memory("VmHWM:")?;
-    figure::print_of(
+    measurement::print_of(
         "sensors",
         "flood",
-        FloodFigure {
+        FloodMeasurement {
             forged_sources: sources,
             messages: outcome.messages,
             peak_memory_mib: rounded(as_number(peak.saturating_sub(before)) / 1_024.0, 1),

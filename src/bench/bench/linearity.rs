@@ -13,7 +13,7 @@ use sensors::{Engine, Frame, LinkType, Policy};
 use serde::Serialize;
 use sip::hostile::{self, INPUTS};
 
-use super::figure::{self, median, processor_time, rounded};
+use super::measurement::{self, median, processor_time, rounded};
 use super::flood::{PBX, udp};
 use super::sensors::SECRET;
 
@@ -45,7 +45,7 @@ pub(super) fn run() -> anyhow::Result<()> {
 }
 
 #[derive(Serialize)]
-struct LinearityFigure {
+struct LinearityMeasurement {
     input: &'static str,
     bytes: &'static [usize],
     ns: Vec<f64>,
@@ -75,10 +75,10 @@ fn measure(
     if MOST < worst {
         exceeded.push(name);
     }
-    figure::print_of(
+    measurement::print_of(
         "sensors",
         "linearity",
-        LinearityFigure {
+        LinearityMeasurement {
             input: name,
             bytes: &LENGTHS,
             ns: nanos.iter().map(|nanos| rounded(median(nanos), 0)).collect(),

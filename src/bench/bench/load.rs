@@ -18,7 +18,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::figure::{self, Times, micros, rounded};
+use super::measurement::{self, Times, micros, rounded};
 
 /// Size of an event's encoded payload.
 const EVENT: usize = 256;
@@ -88,7 +88,7 @@ async fn role(client: &Client) -> Result<String, Failure> {
 }
 
 #[derive(Serialize)]
-struct LoadFigure<'a> {
+struct LoadMeasurement<'a> {
     to: &'a str,
     clients: u16,
     events_per_request: u16,
@@ -106,9 +106,9 @@ fn print(role: &str, load: Load, seen: Seen) {
     let Seen { mut times, refused } = seen;
     let requests = times.count();
     let per_second = u32::try_from(requests).map_or(0.0, f64::from) / load.span.as_secs_f64();
-    figure::print(
+    measurement::print(
         "cluster-writes",
-        LoadFigure {
+        LoadMeasurement {
             to: role,
             clients: load.clients,
             events_per_request: load.events,

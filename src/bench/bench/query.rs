@@ -17,7 +17,7 @@ use projections::decide::MAX_ENDPOINTS;
 use projections::read::{AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames, Page, ReadModels};
 use serde::Serialize;
 
-use super::figure::{self, Times, micros, processor_time, rounded};
+use super::measurement::{self, Times, micros, processor_time, rounded};
 use super::rows::Rows;
 
 /// The time of the last attack, the same in every run.
@@ -31,7 +31,7 @@ const ASKED_FOR: Duration = Duration::from_secs(10);
 const PER_PAGE: usize = 15;
 
 #[derive(Serialize)]
-struct FoldFigure {
+struct FoldMeasurement {
     attacks: usize,
     seconds: f64,
     bytes_an_attack: f64,
@@ -56,10 +56,10 @@ pub(super) fn run(rows: u64) -> anyhow::Result<()> {
         }
     }
     let log = &views.attacks;
-    figure::print_of(
+    measurement::print_of(
         "query",
         "folded",
-        FoldFigure {
+        FoldMeasurement {
             attacks: log.len(),
             seconds: rounded(spent.as_secs_f64(), 2),
             bytes_an_attack: rounded(ratio(log.bytes(), log.len()), 1),
@@ -145,7 +145,7 @@ fn names() -> KnownNames {
 }
 
 #[derive(Serialize)]
-struct QueryFigure {
+struct QueryMeasurement {
     p50_us: f64,
     p99_us: f64,
     answer: usize,
@@ -162,7 +162,7 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
         times.push(started.elapsed());
     }
     let (p50_us, p99_us) = (micros(times.permille(500)), micros(times.permille(990)));
-    figure::print_of("query", name, QueryFigure { p50_us, p99_us, answer, times: times.count() });
+    measurement::print_of("query", name, QueryMeasurement { p50_us, p99_us, answer, times: times.count() });
 }
 
 /// Writes the same attacks for other databases, a line each: columns with a tab between them.

@@ -15,13 +15,13 @@ use projections::decide::{self, Caller, Command, CommandBody, Decision, Model};
 use projections::read::ReadModels;
 use serde::Serialize;
 
-use super::figure::{self, median, processor_time, rounded};
+use super::measurement::{self, median, processor_time, rounded};
 
 /// Strikes per report, as a sensor sends them in a busy half second.
 const STRIKES: u32 = 4;
 
 #[derive(Serialize)]
-struct ReplayFigure {
+struct ReplayMeasurement {
     events: usize,
     entries: usize,
     per_second: f64,
@@ -37,10 +37,10 @@ pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
         let spent = fold(&log)?;
         rates.push(f64::from(u32::try_from(events)?) / spent.as_secs_f64());
     }
-    figure::print_of(
+    measurement::print_of(
         "replay",
         "events-folded",
-        ReplayFigure {
+        ReplayMeasurement {
             events,
             entries: log.len(),
             per_second: rounded(median(&rates), 0),

@@ -14,7 +14,7 @@ use sensors::{Engine, Finding, Frame, LinkType, Policy};
 use serde::Serialize;
 use sip::HeaderName;
 
-use super::figure::{self, median, processor_time, rounded};
+use super::measurement::{self, median, processor_time, rounded};
 use super::generator::{FILE_HEADER, Generator, Settings};
 
 /// Seed of the proof filter. It need not be secret in a benchmark.
@@ -98,7 +98,7 @@ const STAGES: [(&str, Work); 6] = [
 const HDR: &str = "hdr";
 
 #[derive(Serialize)]
-struct StageFigure {
+struct StageMeasurement {
     messages: f64,
     per_cpu_second: f64,
     mb_per_cpu_second: f64,
@@ -125,10 +125,10 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
         let ratios: Vec<f64> = floor.iter().zip(&spent).map(|(floor, spent)| floor / spent).collect();
         let middle = median(&spent).max(1e-9);
         let rates = spent.iter().map(|spent| rounded(messages / spent, 0)).collect();
-        figure::print_of(
+        measurement::print_of(
             "sensors",
             name,
-            StageFigure {
+            StageMeasurement {
                 messages: rounded(messages, 0),
                 per_cpu_second: rounded(messages / middle, 0),
                 mb_per_cpu_second: rounded(as_number(capture.bytes.len() as u64) / middle / 1e6, 1),

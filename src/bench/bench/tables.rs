@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Fill, Finding, Frame, LinkType, Policy};
 use serde::{Serialize, Serializer};
 
-use super::figure::{self, rounded};
+use super::measurement::{self, rounded};
 use super::flood::{PBX, memory, udp};
 use super::sensors::{SECRET, as_number};
 
@@ -49,7 +49,7 @@ const PART: usize = 512;
 const FRAGMENT: usize = 4_096;
 
 #[derive(Serialize)]
-struct TablesFigure {
+struct TablesMeasurement {
     frames: u64,
     peak_memory_mib: f64,
     #[serde(serialize_with = "by_name")]
@@ -66,10 +66,10 @@ pub(super) fn run() -> anyhow::Result<()> {
     let mut crowd = Crowd::new();
     crowd.come(1);
     let memory = memory("VmHWM:")?.saturating_sub(before);
-    figure::print_of(
+    measurement::print_of(
         "sensors",
         "full-tables",
-        TablesFigure {
+        TablesMeasurement {
             frames: crowd.frames,
             peak_memory_mib: rounded(as_number(memory) / 1_024.0, 1),
             held_and_capacity: crowd.engine.tables(),

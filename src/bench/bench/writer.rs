@@ -21,7 +21,7 @@ use log_format::wal::{
 };
 use serde::Serialize;
 
-use super::figure::{self, Times, median, micros, rounded};
+use super::measurement::{self, Times, median, micros, rounded};
 
 /// Bytes per sync of the raw rate: a block, the smallest write of the log.
 const BLOCK: usize = 4_096;
@@ -82,16 +82,16 @@ pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Resul
             "writer-events",
             &mut measured,
             lane,
-            Some(WriterFigure { producers, ratio_to_raw_syncs: ratio }),
+            Some(WriterMeasurement { producers, ratio_to_raw_syncs: ratio }),
         );
     }
     Ok(())
 }
 
 #[derive(Serialize)]
-struct LaneFigure {
+struct LaneMeasurement {
     #[serde(flatten)]
-    writer: Option<WriterFigure>,
+    writer: Option<WriterMeasurement>,
     per_second: f64,
     rounds: Vec<f64>,
     p50_us: f64,
@@ -99,13 +99,13 @@ struct LaneFigure {
 }
 
 #[derive(Serialize)]
-struct WriterFigure {
+struct WriterMeasurement {
     producers: usize,
     ratio_to_raw_syncs: f64,
 }
 
 /// Prints the medians of a lane's rounds.
-fn print_lane(name: &str, rounds: &mut [Vec<Measured>], lane: usize, writer: Option<WriterFigure>) {
+fn print_lane(name: &str, rounds: &mut [Vec<Measured>], lane: usize, writer: Option<WriterMeasurement>) {
     let (mut rates, mut middles, mut slowest) = (Vec::new(), Vec::new(), Vec::new());
     for round in rounds.iter_mut().filter_map(|round| round.get_mut(lane)) {
         rates.push(round.per_second());
@@ -113,14 +113,14 @@ fn print_lane(name: &str, rounds: &mut [Vec<Measured>], lane: usize, writer: Opt
         slowest.push(round.times.permille(990).as_secs_f64());
     }
     let time = |times: &[f64]| micros(Duration::from_secs_f64(median(times)));
-    let figure = LaneFigure {
+    let measurement = LaneMeasurement {
         writer,
         per_second: rounded(median(&rates), 0),
         rounds: rates.iter().map(|rate| rounded(*rate, 0)).collect(),
         p50_us: time(&middles),
         p99_us: time(&slowest),
     };
-    figure::print(name, figure);
+    measurement::print(name, measurement);
 }
 
 /// A folder that is removed when dropped.

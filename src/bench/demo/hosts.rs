@@ -13,7 +13,7 @@ use cli::print::or_dash;
 use serde::de::DeserializeOwned;
 use traffic::stop::Stop;
 
-use super::stage::Stage;
+use super::topology::Topology;
 
 /// How long the hosts may take to agree on a leader: several elections.
 const LEADER_WITHIN: Duration = Duration::from_secs(30);
@@ -36,17 +36,17 @@ struct Host {
 
 /// The three processes; killed when dropped, if they have not ended.
 pub(super) struct Hosts<'a> {
-    stage: &'a Stage,
+    topology: &'a Topology,
     program: PathBuf,
     hosts: Vec<Host>,
 }
 
 impl<'a> Hosts<'a> {
     /// Starts them.
-    pub(super) fn start(stage: &'a Stage, folder: &Path) -> anyhow::Result<Self> {
+    pub(super) fn start(topology: &'a Topology, folder: &Path) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("find this program")?;
-        let mut hosts = Self { stage, program, hosts: Vec::new() };
-        for (number, provisioned) in stage.hosts().iter().enumerate() {
+        let mut hosts = Self { topology, program, hosts: Vec::new() };
+        for (number, provisioned) in topology.hosts().iter().enumerate() {
             let log = folder.join(format!("host{}.log", number + 1));
             let process = hosts.serve(number, &provisioned.configuration, &log)?;
             let configuration = provisioned.configuration.clone();
@@ -57,7 +57,7 @@ impl<'a> Hosts<'a> {
 
     fn serve(&self, number: usize, configuration: &Path, log: &Path) -> anyhow::Result<Child> {
         let output = File::options().create(true).append(true).open(log);
-        self.stage
+        self.topology
             .command(number, &self.program)
             .args(["serve", "--config"])
             .arg(configuration)
@@ -70,7 +70,7 @@ impl<'a> Hosts<'a> {
 
     /// Kills a host. Its cable goes first, so that the others hear as little as after a power cut.
     pub(super) fn switch_off(&mut self, number: usize) -> anyhow::Result<()> {
-        let (wire, place) = self.stage.wire_of(number)?;
+        let (wire, place) = self.topology.wire_of(number)?;
         wire.unplug(place)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
         host.has_ended = true;
@@ -79,7 +79,7 @@ impl<'a> Hosts<'a> {
 
     /// Starts a host that was switched off.
     pub(super) fn switch_on(&mut self, number: usize) -> anyhow::Result<()> {
-        let (wire, place) = self.stage.wire_of(number)?;
+        let (wire, place) = self.topology.wire_of(number)?;
         wire.plug(place)?;
         let host = self.hosts.get(number).context("find the host")?;
         let process = self.serve(number, &host.configuration, &host.log)?;
@@ -181,7 +181,7 @@ impl<'a> Hosts<'a> {
     }
 
     pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {
-        let mut command = self.stage.command(host, &self.program);
+        let mut command = self.topology.command(host, &self.program);
         command.args(words);
         if let Some(host) = self.hosts.get(host) {
             command.arg("--config").arg(&host.configuration);
@@ -232,13 +232,13 @@ impl<'a> Hosts<'a> {
     }
 
     /// Prints the blocked addresses and drop counters in each host's kernel.
-    pub(super) fn show_kernel(&self, stage: &Stage) {
-        let Stage::Wire { .. } = stage else { return };
+    pub(super) fn show_kernel(&self, topology: &Topology) {
+        let Topology::Wire { .. } = topology else { return };
         for number in 0..self.hosts.len() {
             // The other hosts learn of its counters only with the next ping.
             let cluster = self.cluster(number).unwrap_or_default();
             println!("\nhost{}: nft list ruleset", number + 1);
-            let output = stage.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
+            let output = topology.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
             match output {
                 Ok(output) => {
                     let rules = String::from_utf8_lossy(&output.stdout);

@@ -57,9 +57,9 @@ impl Outage {
             Phase::Ready if is_due => {
                 hosts.switch_off(BANK.host)?;
                 servers.stop_on(BANK.host);
-                (Phase::Silent(traffic.figures(&BANK).rings), format!("{host} is dead, and {server} with it"))
+                (Phase::Silent(traffic.stats(&BANK).rings), format!("{host} is dead, and {server} with it"))
             }
-            Phase::Silent(before) if before < traffic.figures(&BANK).rings => (
+            Phase::Silent(before) if before < traffic.stats(&BANK).rings => (
                 Phase::Ringing,
                 format!(
                     "the phones of {customer} ring again, {} s after the death. {host} returns in {delay} s, or when you press Enter",

@@ -9,13 +9,13 @@ use anyhow::{Context, anyhow, ensure};
 use api_types::compute::{CallRecord, Vps};
 use engines::Client;
 use engines::stores::CallContext;
-use traffic::namespaces::Place;
+use traffic::namespaces::DemoNamespace;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
 use super::customers::{BANK, CUSTOMERS, Customer, HOTEL};
 use super::hosts::Hosts;
-use super::stage::Stage;
+use super::topology::Topology;
 use super::traffic::{FIRST_ACCOUNT, Traffic};
 
 /// The template whose registrar is part of this program, and has the demo's accounts already.
@@ -25,26 +25,26 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The engine services of the hosts. Dropping this stops their servers.
 pub(super) struct Servers<'a> {
-    stage: &'a Stage,
+    topology: &'a Topology,
     program: PathBuf,
     template: &'a str,
 }
 
 impl<'a> Servers<'a> {
     /// Gives each host a bridge to the wire, before the hosts start.
-    pub(super) fn prepare(stage: &'a Stage, template: &'a str) -> anyhow::Result<Option<Self>> {
-        let Stage::Wire { namespaces, .. } = stage else {
+    pub(super) fn prepare(topology: &'a Topology, template: &'a str) -> anyhow::Result<Option<Self>> {
+        let Topology::Wire { namespaces, .. } = topology else {
             ensure!(template == STAND_IN, "--template {template} needs root; run the demo with sudo");
             return Ok(None);
         };
-        Place::HOSTS.into_iter().try_for_each(|place| namespaces.add_bridge(place))?;
-        Ok(Some(Self { stage, program: std::env::current_exe().context("find this program")?, template }))
+        DemoNamespace::HOSTS.into_iter().try_for_each(|place| namespaces.add_bridge(place))?;
+        Ok(Some(Self { topology, program: std::env::current_exe().context("find this program")?, template }))
     }
 
     /// Builds a real telephone system's template for the bank's host. The demo's hosts reach no
     /// mirror of Debian from their network namespaces, so they cannot build it themselves.
     pub(super) fn fetch_template(&self, cache: &Path, stop: &Stop) -> anyhow::Result<()> {
-        let Some(host) = self.stage.hosts().get(BANK.host).filter(|_| self.template != STAND_IN) else {
+        let Some(host) = self.topology.hosts().get(BANK.host).filter(|_| self.template != STAND_IN) else {
             return Ok(());
         };
         println!(
@@ -65,7 +65,7 @@ impl<'a> Servers<'a> {
 
     /// Makes the customers and their servers.
     pub(super) fn make(&self, hosts: &Hosts<'_>) -> anyhow::Result<()> {
-        for host in 0..self.stage.hosts().len() {
+        for host in 0..self.topology.hosts().len() {
             let size = if self.template == STAND_IN { "2G" } else { "4G" };
             run(hosts, host, &format!("storage init --loop {size}"), &[])?;
         }
@@ -80,10 +80,10 @@ impl<'a> Servers<'a> {
 
     /// Ends a host's engine service and its servers.
     pub(super) fn stop_on(&self, number: usize) {
-        let Some(host) = self.stage.hosts().get(number) else { return };
+        let Some(host) = self.topology.hosts().get(number) else { return };
         let client = Client::beside(&host.configuration.with_file_name("data"));
         if Path::exists(client.directory()) {
-            let mut stop = self.stage.command(number, &self.program);
+            let mut stop = self.topology.command(number, &self.program);
             stop.args(["engines", "--stop-servers", "--directory"]).arg(client.directory());
             if !stop.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success()) {
                 eprintln!("palisade: the virtual servers of host{} may still run", number + 1);
@@ -138,7 +138,7 @@ fn accounts_script(service: &str) -> String {
 
 impl Drop for Servers<'_> {
     fn drop(&mut self) {
-        (0..self.stage.hosts().len()).for_each(|host| self.stop_on(host));
+        (0..self.topology.hosts().len()).for_each(|host| self.stop_on(host));
     }
 }
 
@@ -147,7 +147,7 @@ pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
     let servers: Vec<Vps> = hosts.list(&["server", "list"]);
     let line = |customer: &Customer| {
         let Vps { name, state, host, .. } = servers.iter().find(|vps| vps.name == customer.server())?;
-        let phones = traffic.figures(customer).registered;
+        let phones = traffic.stats(customer).registered;
         let count = if phones == customer.phones { "all" } else { "not all" };
         Some(format!("{name} is {state} on {}, {count} {} phones are registered", host.name, customer.phones))
     };

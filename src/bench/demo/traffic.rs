@@ -8,18 +8,18 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use traffic::attackers::enumerate::{self, EnumerateOptions, Persistence};
-use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
+use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::attackers::{AttackError, AttackFigures, AttackOptions};
-use traffic::namespaces::Place;
+use traffic::attackers::{AttackError, AttackStats, AttackOptions};
+use traffic::namespaces::DemoNamespace;
 use traffic::phones::Calls;
-use traffic::phones::office::{Office, OfficeFigures, OfficeOptions};
+use traffic::phones::office::{Office, OfficeStats, OfficeOptions};
 use traffic::registrar::server::Server;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
 
 use super::customers::{BANK, Customer};
-use super::stage::{Stage, report};
+use super::topology::{Topology, report};
 
 /// Hosts with a registrar.
 const HOSTS: u8 = 3;
@@ -45,34 +45,34 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// Starts everything. Without customers, one office registers beside the first host.
-    pub(super) fn start(stage: &Stage, customers: &[Customer], stop: &Stop) -> anyhow::Result<Self> {
+    pub(super) fn start(topology: &Topology, customers: &[Customer], stop: &Stop) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
-        for (host, place) in (1..=HOSTS).zip(Place::HOSTS) {
-            threads.push(start_registrar(stage, host, place, stop)?);
+        for (host, place) in (1..=HOSTS).zip(DemoNamespace::HOSTS) {
+            threads.push(start_registrar(topology, host, place, stop)?);
         }
         let mut offices = BTreeMap::new();
         for customer in customers {
             let calls = Calls { talk: TALK, pause: PAUSE, loss_percent: customer.loss_percent };
             let office = Arc::clone(offices.entry(customer.name).or_default());
-            threads.push(start_office(stage, (customer, Some(calls)), office, stop)?);
+            threads.push(start_office(topology, (customer, Some(calls)), office, stop)?);
         }
         if customers.is_empty() {
-            threads.push(start_office(stage, (&BANK, None), Arc::default(), stop)?);
+            threads.push(start_office(topology, (&BANK, None), Arc::default(), stop)?);
         }
-        stage.add_sources(Place::Attacker, &ATTACKERS)?;
+        topology.add_sources(DemoNamespace::Attacker, &ATTACKERS)?;
         let server = customers.first().map(Customer::sip);
         for (order, number) in (1..).zip(ATTACKERS) {
-            threads.push(start_attacker(stage, server, (order, number), stop)?);
+            threads.push(start_attacker(topology, server, (order, number), stop)?);
         }
         Ok(Self { threads, offices })
     }
 
     /// What a customer's phones have done so far.
-    pub(super) fn figures(&self, customer: &Customer) -> OfficeFigures {
+    pub(super) fn stats(&self, customer: &Customer) -> OfficeStats {
         self.offices
             .get(customer.name)
             .and_then(|office| office.get())
-            .map(Office::figures)
+            .map(Office::stats)
             .unwrap_or_default()
     }
 
@@ -84,42 +84,42 @@ impl Traffic {
     }
 }
 
-fn start_registrar(stage: &Stage, host: u8, place: Place, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
-    let (listen, tap, stop) = (stage.registrar(host), stage.tap(host)?, stop.clone());
+fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
+    let (listen, tap, stop) = (topology.registrar(host), topology.tap(host)?, stop.clone());
     let options = RegistrarOptions {
         accounts: numbered_accounts(FIRST_ACCOUNT, BANK.phones),
         wrong_password: WrongPassword::Challenge,
         unknown_user: UnknownUser::AsWrongPassword,
         ..RegistrarOptions::default()
     };
-    stage.spawn(place, move || match Server::bind(&[listen], options, tap) {
+    topology.spawn(place, move || match Server::bind(&[listen], options, tap) {
         Ok(server) => report(server.run(&stop, |_| {})),
         Err(error) => report::<(), _>(Err(error)),
     })
 }
 
 fn start_office(
-    stage: &Stage,
+    topology: &Topology,
     (customer, calls): (&Customer, Option<Calls>),
     office: Arc<OnceLock<Office>>,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
-    stage.add_sources(Place::Office, &[customer.office])?;
+    topology.add_sources(DemoNamespace::Office, &[customer.office])?;
     let server = calls.map(|_| customer.sip());
     let options = OfficeOptions {
-        address: stage.source(customer.office),
+        address: topology.source(customer.office),
         first_port: 0,
         phones: customer.phones,
         first_account: FIRST_ACCOUNT,
         domain: "pbx.example.net".to_owned(),
-        registrar: server.unwrap_or(stage.registrar(1)),
+        registrar: server.unwrap_or(topology.registrar(1)),
         // After a takeover a phone comes back with its next registration.
         interval: Duration::from_secs(if server.is_some() { 5 } else { 30 }),
         keep_alive: Some(Duration::from_secs(10)),
         spread: Duration::from_secs(2),
     };
     let stop = stop.clone();
-    stage.spawn(Place::Office, move || {
+    topology.spawn(DemoNamespace::Office, move || {
         report(
             Office::open(&options, calls).and_then(|opened| office.get_or_init(|| opened).run(&stop, drop)),
         );
@@ -127,16 +127,16 @@ fn start_office(
 }
 
 fn start_attacker(
-    stage: &Stage,
+    topology: &Topology,
     server: Option<SocketAddr>,
     (order, number): (u32, u8),
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
     let targets: Vec<SocketAddr> =
-        server.into_iter().chain((1..=HOSTS).map(|host| stage.registrar(host))).collect();
-    let source = stage.source(number);
+        server.into_iter().chain((1..=HOSTS).map(|host| topology.registrar(host))).collect();
+    let source = topology.source(number);
     let stop = stop.clone();
-    stage.spawn(Place::Attacker, move || {
+    topology.spawn(DemoNamespace::Attacker, move || {
         let mut pause = BETWEEN * order;
         while !stop.wait(pause) {
             for target in &targets {
@@ -152,18 +152,18 @@ fn attack(
     source: IpAddr,
     (target, targets): (SocketAddr, &[SocketAddr]),
     stop: &Stop,
-) -> Result<AttackFigures, AttackError> {
+) -> Result<AttackStats, AttackError> {
     let attack = AttackOptions {
         source: SocketAddr::new(source, 0),
         pace: Duration::from_millis(10),
         requests: 200,
         give_up: Duration::from_secs(2),
     };
-    let words = Words::Numbers { first: 1_000, digits: 4 };
+    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
     match number {
         66 | 67 => {
-            let manner = if number == 66 { Manner::Svcrack } else { Manner::Fpbx };
-            guess::run(&GuessOptions { attack, target, account: "100".to_owned(), words, manner }, stop)
+            let manner = if number == 66 { Tool::Svcrack } else { Tool::Fpbx };
+            guess::run(&GuessOptions { attack, target, account: "100".to_owned(), wordlist: words, tool: manner }, stop)
         }
         68 => {
             let persistence = Persistence::Force;

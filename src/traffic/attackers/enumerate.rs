@@ -10,7 +10,7 @@ use super::super::stop::Stop;
 use super::super::wire;
 use super::exchange::Exchange;
 use super::layout::{self, Ends};
-use super::{AttackError, AttackFigures, AttackOptions, Ended};
+use super::{AttackError, AttackStats, AttackOptions, Ended};
 
 /// Requests whose account is remembered until the answer comes; the oldest are forgotten first.
 const OPEN_REQUESTS: usize = 8_192;
@@ -44,7 +44,7 @@ pub struct EnumerateOptions {
 ///
 /// # Errors
 /// When the source cannot be used or the socket breaks.
-pub fn run(options: &EnumerateOptions, stop: &Stop) -> Result<AttackFigures, AttackError> {
+pub fn run(options: &EnumerateOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let ends = Ends { source: exchange.source, target: options.target };
     let mut search = Search::default();

@@ -11,7 +11,7 @@ use sip::Message;
 use super::super::clock;
 use super::super::prng::Prng;
 use super::super::stop::Stop;
-use super::{AttackError, AttackFigures, AttackOptions, Ended, FOUND};
+use super::{AttackError, AttackStats, AttackOptions, Ended, FOUND};
 
 /// Requests that wait for an answer: some seconds of the fastest tool. Older ones count as
 /// unanswered.
@@ -138,13 +138,13 @@ impl Exchange {
         mut self,
         ended: Ended,
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
-    ) -> Result<AttackFigures, AttackError> {
+    ) -> Result<AttackStats, AttackError> {
         let last = Instant::now() + LINGER;
         while !self.open.is_empty() && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
         {
             self.wait_for_answer(clock::LOOK_UP, &mut receive)?;
         }
-        Ok(AttackFigures {
+        Ok(AttackStats {
             sent: self.sent,
             answered: self.answered,
             unanswered: self.sent - self.answered,

@@ -8,8 +8,8 @@ use sip::Message;
 
 use super::super::stop::Stop;
 use super::exchange::{Attempt, Exchange};
-use super::layout::{self, Ends, Guess, Kept};
-use super::{AttackError, AttackFigures, AttackOptions, Ended};
+use super::layout::{self, Ends, Guess, SavedChallenge};
+use super::{AttackError, AttackStats, AttackOptions, Ended};
 
 /// Challenges kept, and guesses remembered until their answer, at most. svcrack rarely has more
 /// than a few.
@@ -19,7 +19,7 @@ const IDLE: Duration = Duration::from_millis(5);
 
 /// Which tool's behaviour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Manner {
+pub enum Tool {
     /// svcrack: one Call-ID, CSeq 2 for every guess, a fresh nonce for each.
     Svcrack,
     /// `svcrack -n`: the same with the first nonce for all guesses.
@@ -30,7 +30,7 @@ pub enum Manner {
 
 /// The passwords to try.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Words {
+pub enum Wordlist {
     /// These.
     List(Vec<String>),
     /// Numbers from `first`, with at least so many digits, until the attack ends.
@@ -42,10 +42,10 @@ pub enum Words {
     },
 }
 
-impl Words {
+impl Wordlist {
     fn word(&self, index: u32) -> Option<String> {
         match self {
-            Self::List(words) => words.get(index as usize).cloned(),
+            Self::List(wordlist) => wordlist.get(index as usize).cloned(),
             Self::Numbers { first, digits } => {
                 first.checked_add(index).map(|number| format!("{number:0width$}", width = *digits))
             }
@@ -63,16 +63,16 @@ pub struct GuessOptions {
     /// The account.
     pub account: String,
     /// The passwords.
-    pub words: Words,
+    pub wordlist: Wordlist,
     /// The manner.
-    pub manner: Manner,
+    pub tool: Tool,
 }
 
 /// Guesses until the password is found, the words are used up, or the attack is over.
 ///
 /// # Errors
 /// When the source cannot be used or the socket breaks.
-pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackFigures, AttackError> {
+pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let call_id = exchange.prng.next_u32().to_string();
     let ends = Ends { source: exchange.source, target: options.target };
@@ -102,9 +102,9 @@ pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackFigures, AttackE
             exchange.wait_for_answer(IDLE, |exchange, answer, _| guesser.receive(exchange, answer))?;
         }
     };
-    let figures = exchange.finish(ended, |exchange, answer, _| guesser.receive(exchange, answer))?;
-    let found_late = guesser.found.is_some() && figures.ended == Ended::Done;
-    Ok(AttackFigures { ended: if found_late { Ended::Found } else { figures.ended }, ..figures })
+    let stats = exchange.finish(ended, |exchange, answer, _| guesser.receive(exchange, answer))?;
+    let found_late = guesser.found.is_some() && stats.ended == Ended::Done;
+    Ok(AttackStats { ended: if found_late { Ended::Found } else { stats.ended }, ..stats })
 }
 
 struct Guesser<'a> {
@@ -116,7 +116,7 @@ struct Guesser<'a> {
     /// Transactions begun.
     serial: u32,
     /// Challenges to be answered with guesses, the newest last.
-    kept: Vec<Kept>,
+    kept: Vec<SavedChallenge>,
     /// Branches of the newest guesses, and the word that each tried.
     recent: VecDeque<(String, u32)>,
     found: Option<String>,
@@ -127,26 +127,26 @@ impl Guesser<'_> {
     /// one.
     fn next(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
         let (account, prng) = (&self.options.account, &mut exchange.prng);
-        let kept = match self.options.manner {
-            Manner::Svcrack | Manner::Fpbx => self.kept.pop(),
-            Manner::SvcrackOneNonce => self.kept.last().cloned(),
+        let kept = match self.options.tool {
+            Tool::Svcrack | Tool::Fpbx => self.kept.pop(),
+            Tool::SvcrackOneNonce => self.kept.last().cloned(),
         };
         let Some(kept) = kept else {
             self.serial = self.serial.wrapping_add(1);
-            return Some(match self.options.manner {
-                Manner::Svcrack | Manner::SvcrackOneNonce => {
+            return Some(match self.options.tool {
+                Tool::Svcrack | Tool::SvcrackOneNonce => {
                     layout::svcrack_first(self.ends, account, &self.call_id, prng)
                 }
-                Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, None, prng),
+                Tool::Fpbx => layout::fpbx(self.ends, account, self.serial, None, prng),
             });
         };
-        let password = self.options.words.word(self.guesses)?;
+        let password = self.options.wordlist.word(self.guesses)?;
         let guess = Guess { kept: &kept, password: &password, count: self.guesses + 1 };
-        let attempt = match self.options.manner {
-            Manner::Svcrack | Manner::SvcrackOneNonce => {
+        let attempt = match self.options.tool {
+            Tool::Svcrack | Tool::SvcrackOneNonce => {
                 layout::svcrack_guess(self.ends, account, &self.call_id, guess, prng)
             }
-            Manner::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
+            Tool::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
         };
         self.recent.push_back((attempt.branch.clone(), self.guesses));
         if KEPT < self.recent.len() {
@@ -166,7 +166,7 @@ impl Guesser<'_> {
             200..=299 if is_guess => {
                 let branch = answer.via().and_then(|via| via.branch).unwrap_or_default();
                 let guess = self.recent.iter().find(|(sent, _)| sent.as_bytes() == branch);
-                let password = guess.and_then(|(_, index)| self.options.words.word(*index));
+                let password = guess.and_then(|(_, index)| self.options.wordlist.word(*index));
                 let finding = format!("{}:{}", self.options.account, password.unwrap_or_default());
                 exchange.note(finding.clone());
                 self.found = Some(finding);
@@ -174,14 +174,14 @@ impl Guesser<'_> {
             401 | 403 | 404 | 407 if is_guess => exchange.count_rejection(),
             _ => {}
         }
-        let wants_challenge = match self.options.manner {
-            Manner::Svcrack => self.kept.len() < KEPT,
-            Manner::SvcrackOneNonce => self.kept.is_empty(),
+        let wants_challenge = match self.options.tool {
+            Tool::Svcrack => self.kept.len() < KEPT,
+            Tool::SvcrackOneNonce => self.kept.is_empty(),
             // One transaction at a time: a challenge belongs to the newest one.
-            Manner::Fpbx => !is_guess && self.kept.is_empty(),
+            Tool::Fpbx => !is_guess && self.kept.is_empty(),
         };
         if let Some(challenge) = answer.challenge().filter(|_| wants_challenge) {
-            self.kept.push(Kept::of(&challenge));
+            self.kept.push(SavedChallenge::of(&challenge));
         }
     }
 }

@@ -16,13 +16,13 @@ const FIRST_TAG: &str = "3206210844";
 
 /// A challenge kept to be answered with a guess.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Kept {
+pub(super) struct SavedChallenge {
     realm: Vec<u8>,
     nonce: Vec<u8>,
     qop: Option<Vec<u8>>,
 }
 
-impl Kept {
+impl SavedChallenge {
     pub(super) fn of(challenge: &Challenge<'_>) -> Self {
         Self {
             realm: challenge.realm.to_vec(),
@@ -39,7 +39,7 @@ impl Kept {
 /// One guess.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess<'a> {
-    pub(super) kept: &'a Kept,
+    pub(super) kept: &'a SavedChallenge,
     pub(super) password: &'a str,
     /// Which guess of the run it is, from 1.
     pub(super) count: u32,

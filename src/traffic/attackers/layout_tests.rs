@@ -5,8 +5,8 @@ fn ends() -> Ends {
     Ends { source: "192.0.2.66:5071".parse().unwrap(), target: "198.51.100.10:5060".parse().unwrap() }
 }
 
-fn kept() -> Kept {
-    Kept { realm: b"pbx.example.net".to_vec(), nonce: b"n1".to_vec(), qop: Some(b"auth".to_vec()) }
+fn kept() -> SavedChallenge {
+    SavedChallenge { realm: b"pbx.example.net".to_vec(), nonce: b"n1".to_vec(), qop: Some(b"auth".to_vec()) }
 }
 
 fn lines(attempt: &Attempt) -> Vec<String> {
@@ -23,7 +23,7 @@ fn unhex(attempt: &Attempt) -> String {
     digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap() as char).collect()
 }
 
-fn guess<'a>(kept: &'a Kept, password: &'a str, count: u32) -> Guess<'a> {
+fn guess<'a>(kept: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'a> {
     Guess { kept, password, count }
 }
 

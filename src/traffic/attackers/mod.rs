@@ -52,7 +52,7 @@ pub enum Ended {
 
 /// What an attack achieved. One JSON line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AttackFigures {
+pub struct AttackStats {
     /// Requests sent.
     pub sent: u64,
     /// Requests that were answered.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use super::super::stop::Stop;
 use super::exchange::Exchange;
 use super::layout::{self, Ends};
-use super::{AttackError, AttackFigures, AttackOptions, Ended};
+use super::{AttackError, AttackStats, AttackOptions, Ended};
 
 /// What to scan.
 #[derive(Debug, Clone)]
@@ -23,7 +23,7 @@ pub struct ScanOptions {
 ///
 /// # Errors
 /// When the source cannot be used or the socket breaks.
-pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackFigures, AttackError> {
+pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let receive =
         |exchange: &mut Exchange, _: &sip::Message<'_>, from: SocketAddr| exchange.note(from.to_string());

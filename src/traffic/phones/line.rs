@@ -51,7 +51,7 @@ pub(super) struct Line {
     next_call: Timestamp,
     prng: Prng,
     dialog: Dialog,
-    question: Option<Question>,
+    pending: Option<PendingRequest>,
     voice: Option<Voice>,
     /// The calls that have reached it.
     pub(super) rings: u64,
@@ -70,7 +70,7 @@ struct Dialog {
 
 /// A request that waits for its final response.
 #[derive(Debug)]
-struct Question {
+struct PendingRequest {
     datagram: Vec<u8>,
     sent: u32,
     again_at: Timestamp,
@@ -95,7 +95,7 @@ impl Line {
             next_call: Timestamp::ZERO,
             prng,
             dialog: Dialog::default(),
-            question: None,
+            pending: None,
             voice: None,
             rings: 0,
         }
@@ -113,15 +113,15 @@ impl Line {
 
     /// Does the next thing that is due.
     pub(super) fn poll(&mut self, now: Timestamp) -> Option<Outgoing> {
-        if self.question.is_none() && self.voice.is_none() {
+        if self.pending.is_none() && self.voice.is_none() {
             return (self.next_call <= now).then(|| self.dial(now)).flatten();
         }
         self.next_call = now.after(self.plan.pause);
-        if let Some(mut question) = self.question.take_if(|question| question.again_at <= now) {
-            question.again_at = now.after(FIRST_WAIT * question.sent);
-            question.sent += 1;
-            self.question = (question.sent <= TRANSMISSIONS).then_some(question);
-            return self.question.as_ref().map(|question| Outgoing::Sip(question.datagram.clone()));
+        if let Some(mut pending) = self.pending.take_if(|pending| pending.again_at <= now) {
+            pending.again_at = now.after(FIRST_WAIT * pending.sent);
+            pending.sent += 1;
+            self.pending = (pending.sent <= TRANSMISSIONS).then_some(pending);
+            return self.pending.as_ref().map(|pending| Outgoing::Sip(pending.datagram.clone()));
         }
         if self.voice.take_if(|voice| voice.until <= voice.next).is_some() {
             let is_caller = 0 < self.dialog.cseq;
@@ -143,7 +143,7 @@ impl Line {
                 vec![Outgoing::Sip(Response::to(&message, 200, "OK").build())]
             }
             (Some(200..), method) if is_own && cseq.number == self.dialog.cseq => {
-                self.question = None;
+                self.pending = None;
                 if method == b"INVITE" { self.acknowledge(&message, now) } else { Vec::new() }
             }
             _ => Vec::new(),
@@ -160,7 +160,7 @@ impl Line {
     fn answer(&mut self, invite: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
         let id = text(invite.call_id());
         if id != self.dialog.id {
-            (self.dialog, self.question) = (Dialog { id, ..Dialog::default() }, None);
+            (self.dialog, self.pending) = (Dialog { id, ..Dialog::default() }, None);
             self.rings += 1;
             self.talk(invite, now, self.plan.talk + OVERTIME);
         }
@@ -217,8 +217,8 @@ impl Line {
                 .body(sdp::describe(self.audio));
         }
         let datagram = request.build();
-        self.question =
-            Some(Question { datagram: datagram.clone(), sent: 1, again_at: now.after(FIRST_WAIT) });
+        self.pending =
+            Some(PendingRequest { datagram: datagram.clone(), sent: 1, again_at: now.after(FIRST_WAIT) });
         Outgoing::Sip(datagram)
     }
 

@@ -49,7 +49,7 @@ pub struct PhoneOptions {
 
 /// What a phone, or all of an office, did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct PhoneFigures {
+pub struct PhoneStats {
     /// Registrations that succeeded, renewals included.
     pub successes: u64,
     /// Registrations that were refused.
@@ -77,7 +77,7 @@ pub struct Phone {
     state: State,
     next_keep_alive: Option<Timestamp>,
     registered: bool,
-    figures: PhoneFigures,
+    stats: PhoneStats,
 }
 
 /// A challenge that can be answered again, with a higher count.
@@ -92,11 +92,11 @@ struct Nonce {
 #[derive(Debug)]
 enum State {
     Waiting { until: Timestamp },
-    Asking(Question),
+    Asking(PendingRequest),
 }
 
 #[derive(Debug)]
-struct Question {
+struct PendingRequest {
     datagram: Vec<u8>,
     branch: String,
     proof: Proof,
@@ -126,13 +126,13 @@ impl Phone {
             nonce: None,
             state: State::Waiting { until: first },
             registered: false,
-            figures: PhoneFigures::default(),
+            stats: PhoneStats::default(),
         }
     }
 
     /// What it did.
-    pub const fn figures(&self) -> PhoneFigures {
-        self.figures
+    pub const fn stats(&self) -> PhoneStats {
+        self.stats
     }
 
     /// Whether its last registration succeeded.
@@ -144,7 +144,7 @@ impl Phone {
     pub fn next_wake(&self) -> Timestamp {
         let turn = match &self.state {
             State::Waiting { until } => *until,
-            State::Asking(question) => question.again_at,
+            State::Asking(pending) => pending.again_at,
         };
         self.next_keep_alive.map_or(turn, |at| at.min(turn))
     }
@@ -156,18 +156,18 @@ impl Phone {
             && at <= now
         {
             self.next_keep_alive = Some(now.after(every));
-            self.figures.keep_alives += 1;
+            self.stats.keep_alives += 1;
             out.push(b"\r\n\r\n".to_vec());
         }
         match &mut self.state {
             State::Waiting { until } if *until <= now => out.push(self.ask(Proof::None, now)),
-            State::Asking(question) if question.again_at <= now && question.sent < TRANSMISSIONS => {
-                question.again_at = now.after(FIRST_WAIT * 2_u32.saturating_pow(question.sent));
-                question.sent += 1;
-                out.push(question.datagram.clone());
+            State::Asking(pending) if pending.again_at <= now && pending.sent < TRANSMISSIONS => {
+                pending.again_at = now.after(FIRST_WAIT * 2_u32.saturating_pow(pending.sent));
+                pending.sent += 1;
+                out.push(pending.datagram.clone());
             }
-            State::Asking(question) if question.again_at <= now => {
-                self.figures.silences += 1;
+            State::Asking(pending) if pending.again_at <= now => {
+                self.stats.silences += 1;
                 self.nonce = None;
                 self.rest(false, now);
             }
@@ -181,7 +181,7 @@ impl Phone {
         let message = sip::parse(datagram).ok()?;
         match message.method() {
             Some(b"OPTIONS") => {
-                self.figures.options += 1;
+                self.stats.options += 1;
                 Some(Response::to(&message, 200, "OK").header("User-Agent", USER_AGENT).build())
             }
             Some(_) => Some(Response::to(&message, 405, "Method Not Allowed").build()),
@@ -190,28 +190,28 @@ impl Phone {
     }
 
     fn take_answer(&mut self, message: &Message<'_>, now: Timestamp) -> Option<Vec<u8>> {
-        let State::Asking(question) = &self.state else {
+        let State::Asking(pending) = &self.state else {
             return None;
         };
-        let proof = question.proof;
-        if message.via()?.branch? != question.branch.as_bytes() {
+        let proof = pending.proof;
+        if message.via()?.branch? != pending.branch.as_bytes() {
             return None;
         }
         match (message.status()?, message.challenge()) {
             (100..=199, _) => None,
             (200..=299, _) => {
-                self.figures.successes += 1;
+                self.stats.successes += 1;
                 self.rest(true, now);
                 None
             }
             (401 | 407, Some(challenge)) if proof == Proof::None || challenge.stale => {
-                self.figures.challenges += 1;
-                self.figures.stale += u64::from(challenge.stale);
+                self.stats.challenges += 1;
+                self.stats.stale += u64::from(challenge.stale);
                 self.nonce = Some(Nonce::of(&challenge));
                 Some(self.ask(Proof::Fresh, now))
             }
             _ => {
-                self.figures.refusals += 1;
+                self.stats.refusals += 1;
                 self.nonce = None;
                 self.rest(false, now);
                 None
@@ -247,7 +247,7 @@ impl Phone {
         }
         let datagram = request.build();
         let again_at = now.after(FIRST_WAIT);
-        self.state = State::Asking(Question { datagram: datagram.clone(), branch, proof, sent: 1, again_at });
+        self.state = State::Asking(PendingRequest { datagram: datagram.clone(), branch, proof, sent: 1, again_at });
         datagram
     }
 }
@@ -282,7 +282,7 @@ impl Nonce {
     }
 }
 
-impl PhoneFigures {
+impl PhoneStats {
     /// Adds another's figures.
     pub(super) fn add(&mut self, other: Self) {
         let Self { successes, refusals, silences, challenges, stale, options, keep_alives } = other;
@@ -351,7 +351,7 @@ mod tests {
         assert_eq!(phone.next_wake(), renewal);
         assert!(phone.poll(START.after(Duration::from_secs(59))).is_empty());
         assert_eq!(talk(&mut phone, &mut registrar, renewal), [OK]);
-        assert_eq!((phone.figures().successes, phone.figures().challenges), (2, 1));
+        assert_eq!((phone.stats().successes, phone.stats().challenges), (2, 1));
     }
 
     #[test]
@@ -360,8 +360,8 @@ mod tests {
         talk(&mut phone, &mut registrar, START);
         let renewal = START.after(Duration::from_secs(60));
         assert_eq!(talk(&mut phone, &mut registrar, renewal), [CHALLENGE, OK]);
-        let figures = phone.figures();
-        assert_eq!((figures.successes, figures.stale, figures.refusals), (2, 1, 0));
+        let stats = phone.stats();
+        assert_eq!((stats.successes, stats.stale, stats.refusals), (2, 1, 0));
     }
 
     #[test]
@@ -369,7 +369,7 @@ mod tests {
         let (mut phone, mut registrar) = (phone("secret"), registrar(Duration::from_secs(300)));
         assert_eq!(talk(&mut phone, &mut registrar, START), [CHALLENGE, CHALLENGE]);
         assert!(!phone.is_registered());
-        assert_eq!(phone.figures().refusals, 1);
+        assert_eq!(phone.stats().refusals, 1);
         assert_eq!(phone.next_wake(), START.after(Duration::from_secs(60)));
     }
 
@@ -383,7 +383,7 @@ mod tests {
             assert_eq!(phone.poll(now), first);
         }
         assert!(phone.poll(START.after(Duration::from_millis(7_500))).is_empty());
-        assert_eq!(phone.figures().silences, 1);
+        assert_eq!(phone.stats().silences, 1);
     }
 
     #[test]
@@ -406,6 +406,6 @@ mod tests {
         phone.poll(START);
         let out = phone.poll(START.after(Duration::from_secs(15)));
         assert_eq!(out[0], b"\r\n\r\n");
-        assert_eq!(phone.figures().keep_alives, 1);
+        assert_eq!(phone.stats().keep_alives, 1);
     }
 }

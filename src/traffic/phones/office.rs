@@ -14,7 +14,7 @@ use super::super::prng::Prng;
 use super::super::registrar::password_of;
 use super::super::stop::Stop;
 use super::line::{Calls, Line, Outgoing};
-use super::{Phone, PhoneFigures, PhoneOptions};
+use super::{Phone, PhoneStats, PhoneOptions};
 
 /// Phones of one office: each has a thread that mostly sleeps.
 pub const PHONES: u32 = 500;
@@ -53,7 +53,7 @@ pub struct OfficeOptions {
 
 /// What an office did. One JSON line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct OfficeFigures {
+pub struct OfficeStats {
     /// Phones in the office.
     pub phones: u32,
     /// Phones whose last registration succeeded.
@@ -64,7 +64,7 @@ pub struct OfficeFigures {
     pub heard: u64,
     /// Everything else that they did.
     #[serde(flatten)]
-    pub sum: PhoneFigures,
+    pub sum: PhoneStats,
 }
 
 /// Why an office did not open, or closed.
@@ -94,8 +94,8 @@ pub enum OfficeError {
 pub fn run(
     options: &OfficeOptions,
     stop: &Stop,
-    report: impl FnMut(OfficeFigures),
-) -> Result<OfficeFigures, OfficeError> {
+    report: impl FnMut(OfficeStats),
+) -> Result<OfficeStats, OfficeError> {
     Office::open(options, None)?.run(stop, report)
 }
 
@@ -103,7 +103,7 @@ pub fn run(
 #[derive(Debug)]
 pub struct Office {
     registrar: SocketAddr,
-    seats: Vec<Seat>,
+    seats: Vec<PhoneSocket>,
 }
 
 impl Office {
@@ -122,8 +122,8 @@ impl Office {
     pub fn run(
         &self,
         stop: &Stop,
-        mut report: impl FnMut(OfficeFigures),
-    ) -> Result<OfficeFigures, OfficeError> {
+        mut report: impl FnMut(OfficeStats),
+    ) -> Result<OfficeStats, OfficeError> {
         let ran = thread::scope(|scope| {
             let started: Result<Vec<_>, _> = self
                 .seats
@@ -136,36 +136,36 @@ impl Office {
             let threads = started.inspect_err(|_| stop.end()).map_err(OfficeError::Start)?;
             while !stop.wait(clock::LOOK_UP) {
                 if stop.report_wanted() {
-                    report(self.figures());
+                    report(self.stats());
                 }
             }
             threads.into_iter().try_for_each(|thread| thread.join().unwrap_or(Ok(())))
         });
-        let figures = self.figures();
-        report(figures);
-        ran.map(|()| figures)
+        let stats = self.stats();
+        report(stats);
+        ran.map(|()| stats)
     }
 
     /// What the phones have done so far.
-    pub fn figures(&self) -> OfficeFigures {
-        let mut figures = OfficeFigures { phones: self.seats.len() as u32, ..OfficeFigures::default() };
+    pub fn stats(&self) -> OfficeStats {
+        let mut stats = OfficeStats { phones: self.seats.len() as u32, ..OfficeStats::default() };
         for seat in &self.seats {
             seat.with_phone(|phone| {
-                figures.registered += u32::from(phone.is_registered());
-                figures.sum.add(phone.figures());
+                stats.registered += u32::from(phone.is_registered());
+                stats.sum.add(phone.stats());
             });
             if let Some(handset) = seat.handset() {
-                figures.rings += handset.line.rings;
-                figures.heard += handset.heard;
+                stats.rings += handset.line.rings;
+                stats.heard += handset.heard;
             }
         }
-        figures
+        stats
     }
 }
 
 /// A phone and its socket.
 #[derive(Debug)]
-struct Seat {
+struct PhoneSocket {
     local: SocketAddr,
     socket: UdpSocket,
     phone: Mutex<Phone>,
@@ -180,7 +180,7 @@ struct Handset {
     heard: u64,
 }
 
-fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<Seat>, OfficeError> {
+fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocket>, OfficeError> {
     if PHONES < options.phones {
         return Err(OfficeError::Phones(options.phones));
     }
@@ -209,7 +209,7 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<Seat>, Off
             handset.line.call(number(1)..number(options.phones), now.after(options.spread));
         }
         let phone = Mutex::new(Phone::new(settings, prng.fork(), first));
-        Ok(Seat { local, socket, phone, handset: handset.map(Mutex::new) })
+        Ok(PhoneSocket { local, socket, phone, handset: handset.map(Mutex::new) })
     };
     (0..options.phones).map(seat).collect()
 }
@@ -230,7 +230,7 @@ impl Handset {
     }
 }
 
-impl Seat {
+impl PhoneSocket {
     fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
         let broken = |error| OfficeError::Socket(self.local, error);
         self.socket.set_read_timeout(Some(LOOK_UP)).map_err(broken)?;

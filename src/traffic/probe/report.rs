@@ -52,7 +52,7 @@ pub struct FirstDrop {
 /// The first drop after `tip`; `None` if the last number arrived, or nothing was sent after it:
 /// then nothing is blocked.
 pub fn first_drop_after(sent: &SentTimes, arrived: &Arrived, tip: Timestamp) -> Option<FirstDrop> {
-    let came = Came::of(arrived, sent.at.len());
+    let came = ArrivalFlags::of(arrived, sent.at.len());
     let before = sent.at.partition_point(|at| *at < tip);
     let last = (0..sent.at.len()).rev().find(|number| came.has(*number));
     let first = last.map_or(0, |last| last + 1).max(before);
@@ -65,9 +65,9 @@ pub fn first_drop_after(sent: &SentTimes, arrived: &Arrived, tip: Timestamp) -> 
 }
 
 /// One flag per number that was sent.
-struct Came(Vec<bool>);
+struct ArrivalFlags(Vec<bool>);
 
-impl Came {
+impl ArrivalFlags {
     fn of(arrived: &Arrived, numbers: usize) -> Self {
         let mut flags = vec![false; numbers];
         for (from, to) in &arrived.stretches {

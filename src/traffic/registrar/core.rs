@@ -25,7 +25,7 @@ use sip::{Credentials, Message, digest};
 use super::super::prng::Prng;
 use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
-use super::{ACCOUNTS, Incident, RegistrarFigures, RegistrarOptions, UnknownUser, WrongPassword};
+use super::{ACCOUNTS, Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword};
 
 /// Sources whose rejections are counted; the first ones stay. A demo has a few dozen.
 const SOURCES: usize = 65_536;
@@ -45,7 +45,7 @@ pub struct Registrar {
     nonces: Nonces,
     bindings: BTreeMap<String, BTreeMap<String, Binding>>,
     rejections: BTreeMap<IpAddr, u64>,
-    figures: RegistrarFigures,
+    stats: RegistrarStats,
     prng: Prng,
     next_qualify: Timestamp,
 }
@@ -111,15 +111,15 @@ impl Registrar {
             options,
             bindings: BTreeMap::new(),
             rejections: BTreeMap::new(),
-            figures: RegistrarFigures::default(),
+            stats: RegistrarStats::default(),
             prng,
             next_qualify: Timestamp::ZERO,
         }
     }
 
     /// Figures since the start.
-    pub const fn figures(&self) -> RegistrarFigures {
-        self.figures
+    pub const fn stats(&self) -> RegistrarStats {
+        self.stats
     }
 
     /// How many contacts are bound at this time.
@@ -129,21 +129,21 @@ impl Registrar {
 
     /// Takes one datagram.
     pub fn handle(&mut self, arrival: Arrival, datagram: &[u8]) -> Handled {
-        self.figures.received += 1;
+        self.stats.received += 1;
         if datagram.iter().all(|byte| matches!(byte, b'\r' | b'\n' | 0)) {
-            self.figures.keep_alives += 1;
+            self.stats.keep_alives += 1;
             return Handled::default();
         }
         let Ok(message) = sip::parse(datagram) else {
-            self.figures.unreadable += 1;
+            self.stats.unreadable += 1;
             return Handled::default();
         };
         let Some(method) = message.method() else {
-            self.figures.alive += u64::from(message.status() == Some(200));
+            self.stats.alive += u64::from(message.status() == Some(200));
             return Handled::default();
         };
         if message.via().is_none() || message.to().is_none() || message.cseq().is_none() {
-            self.figures.unreadable += 1;
+            self.stats.unreadable += 1;
             return Handled::default();
         }
         let mut handled = match method {
@@ -177,7 +177,7 @@ impl Registrar {
     }
 
     fn options(&mut self, message: &Message<'_>) -> Handled {
-        self.figures.options += 1;
+        self.stats.options += 1;
         Handled::answer(Response::to(message, 200, "OK").header("Allow", ALLOW).header("Server", SERVER))
     }
 
@@ -208,7 +208,7 @@ impl Registrar {
                 Handled { callee, ..plain(message, 480, "Temporarily Unavailable") }
             }
             Verdict::Right(_) => {
-                self.figures.not_found += 1;
+                self.stats.not_found += 1;
                 plain(message, 404, "Not Found")
             }
             Verdict::Stale => self.stale(arrival, message),
@@ -234,7 +234,7 @@ impl Registrar {
         if !self.is_right(&credentials, &account, message.method()) {
             return Verdict::Wrong { account };
         }
-        match self.nonces.standing(&wire::text(credentials.nonce), now) {
+        match self.nonces.state_of(&wire::text(credentials.nonce), now) {
             NonceState::Fresh => Verdict::Right(account),
             NonceState::Stale => Verdict::Stale,
         }
@@ -248,7 +248,7 @@ impl Registrar {
     }
 
     fn bind(&mut self, arrival: Arrival, message: &Message<'_>, account: String) -> Handled {
-        self.figures.registered += 1;
+        self.stats.registered += 1;
         let contacts = self.bindings.entry(account.clone()).or_default();
         contacts.retain(|_, binding| arrival.at < binding.until);
         let asked = wire::validity(message).min(LONGEST_BINDING);
@@ -273,17 +273,17 @@ impl Registrar {
     }
 
     fn first_challenge(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
-        self.figures.challenged += 1;
+        self.stats.challenged += 1;
         Handled::answer(self.challenge(message, "", arrival.at))
     }
 
     fn stale(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
-        self.figures.stale += 1;
+        self.stats.stale += 1;
         Handled::answer(self.challenge(message, ", stale=true", arrival.at))
     }
 
     fn not_found(&mut self, arrival: Arrival, message: &Message<'_>, account: String) -> Handled {
-        self.figures.not_found += 1;
+        self.stats.not_found += 1;
         let incident = message.has_credentials().then(|| self.count_rejection(arrival, account, 404));
         Handled { incident, ..plain(message, 404, "Not Found") }
     }
@@ -301,7 +301,7 @@ impl Registrar {
     }
 
     fn count_rejection(&mut self, arrival: Arrival, account: String, status: u16) -> Incident {
-        self.figures.rejected += 1;
+        self.stats.rejected += 1;
         let source = arrival.source.ip();
         let has_room = self.rejections.len() < SOURCES || self.rejections.contains_key(&source);
         let count = if has_room {

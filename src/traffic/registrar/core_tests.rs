@@ -114,7 +114,7 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
         let (source, account) = ("192.0.2.50".parse().unwrap(), "1001".to_owned());
         assert_eq!(told, Some(Incident::Rejected { source, account, status: 401, count, at: fixture.now }));
     }
-    assert_eq!(fixture.registrar.figures().rejected, 3);
+    assert_eq!(fixture.registrar.stats().rejected, 3);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn an_old_nonce_is_stale_only_if_the_password_was_right() {
         assert_eq!(sip::parse(&answer).unwrap().challenge().unwrap().stale, stale);
         assert_eq!(told.is_some(), !stale);
     }
-    assert_eq!(fixture.registrar.figures().stale, 1);
+    assert_eq!(fixture.registrar.stats().stale, 1);
 }
 
 #[test]
@@ -221,8 +221,8 @@ fn keep_alives_and_junk_are_counted_and_never_answered() {
     {
         assert_eq!(fixture.send(datagram), (None, None));
     }
-    let figures = fixture.registrar.figures();
-    assert_eq!((figures.received, figures.keep_alives, figures.unreadable), (5, 3, 2));
+    let stats = fixture.registrar.stats();
+    assert_eq!((stats.received, stats.keep_alives, stats.unreadable), (5, 3, 2));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn bound_phones_are_asked_whether_they_are_alive() {
     assert_eq!(message.method(), Some(&b"OPTIONS"[..]));
     let answer = Response::to(&message, 200, "OK").build();
     assert_eq!(fixture.send(&answer), (None, None));
-    assert_eq!(fixture.registrar.figures().alive, 1);
+    assert_eq!(fixture.registrar.stats().alive, 1);
     assert!(fixture.registrar.due(fixture.now.after(Duration::from_secs(29))).is_empty());
     assert_eq!(fixture.registrar.due(fixture.now.after(Duration::from_secs(30))).len(), 1);
     assert!(fixture.registrar.due(fixture.now.after(Duration::from_secs(90))).is_empty(), "its time is over");

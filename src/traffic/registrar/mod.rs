@@ -126,7 +126,7 @@ impl Incident {
 
 /// Figures since the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct RegistrarFigures {
+pub struct RegistrarStats {
     /// Datagrams received, probes excepted.
     pub received: u64,
     /// REGISTER requests answered with 200.

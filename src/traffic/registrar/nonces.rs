@@ -46,7 +46,7 @@ impl Nonces {
         nonce
     }
 
-    pub(super) fn standing(&self, nonce: &str, now: Timestamp) -> NonceState {
+    pub(super) fn state_of(&self, nonce: &str, now: Timestamp) -> NonceState {
         match self.expiry.get(nonce) {
             Some(expiry) if now < *expiry => NonceState::Fresh,
             Some(_) | None => NonceState::Stale,
@@ -64,9 +64,9 @@ mod tests {
         let start = Timestamp::from_seconds(100);
         let nonce = nonces.give(&mut prng, start);
         assert_ne!(nonce, nonces.give(&mut prng, start));
-        assert_eq!(nonces.standing(&nonce, start.after(Duration::from_secs(4))), NonceState::Fresh);
-        assert_eq!(nonces.standing(&nonce, start.after(Duration::from_secs(5))), NonceState::Stale);
-        assert_eq!(nonces.standing("stranger", start), NonceState::Stale);
+        assert_eq!(nonces.state_of(&nonce, start.after(Duration::from_secs(4))), NonceState::Fresh);
+        assert_eq!(nonces.state_of(&nonce, start.after(Duration::from_secs(5))), NonceState::Stale);
+        assert_eq!(nonces.state_of("stranger", start), NonceState::Stale);
     }
 
     #[test]
@@ -77,8 +77,8 @@ mod tests {
         for _ in 1..NONCES {
             nonces.give(&mut prng, Timestamp::ZERO);
         }
-        assert_eq!(nonces.standing(&first, Timestamp::ZERO), NonceState::Stale);
-        assert_eq!(nonces.standing(&second, Timestamp::ZERO), NonceState::Fresh);
+        assert_eq!(nonces.state_of(&first, Timestamp::ZERO), NonceState::Stale);
+        assert_eq!(nonces.state_of(&second, Timestamp::ZERO), NonceState::Fresh);
         assert_eq!((nonces.order.len(), nonces.expiry.len()), (NONCES, NONCES));
     }
 }

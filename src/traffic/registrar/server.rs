@@ -15,7 +15,7 @@ use super::super::stop::Stop;
 use super::super::tap::Tap;
 use super::core::{Arrival, Registrar};
 use super::switchboard::Switchboard;
-use super::{Incident, RegistrarFigures, RegistrarOptions};
+use super::{Incident, RegistrarStats, RegistrarOptions};
 
 /// Addresses one registrar listens on: IPv4 and IPv6 of a few interfaces.
 const SOCKETS: usize = 8;
@@ -31,7 +31,8 @@ pub enum Report {
     /// Something happened.
     Incident(Incident),
     /// The figures so far: on request, and at the end.
-    Figures(RegistrarFigures),
+    #[serde(rename = "figures")]
+    Stats(RegistrarStats),
     /// The probes so far, one line for each run: on request, and at the end.
     Arrived(Arrived),
 }
@@ -145,8 +146,8 @@ impl Server {
     }
 
     /// Figures since the start.
-    pub fn figures(&self) -> RegistrarFigures {
-        held(&self.registrar).figures()
+    pub fn stats(&self) -> RegistrarStats {
+        held(&self.registrar).stats()
     }
 
     fn serve(&self, port: &Port, stop: &Stop, tell: &(impl Fn(Report) + Sync)) -> Result<(), ServerError> {
@@ -215,7 +216,7 @@ impl Server {
     }
 
     fn report(&self, tell: &impl Fn(Report)) {
-        tell(Report::Figures(self.figures()));
+        tell(Report::Stats(self.stats()));
         for port in &self.ports {
             held(&port.probes).report(port.local).into_iter().map(Report::Arrived).for_each(tell);
         }

@@ -112,13 +112,13 @@ mod tests {
 
     #[test]
     fn loss_and_jitter_count_from_the_first_echo() {
-        let figures = |call: TestCall| (call.fault, call.sent, call.echoed, call.jitter_micros);
-        assert_eq!(figures(heard(|number| (30 < number).then_some(3))), (None, 100, 100, 0));
-        assert_eq!(figures(heard(|number| (number % 10 != 5).then_some(3))), (None, 100, 90, 0));
-        assert_eq!(figures(heard(|number| Some(u64::from(number % 2) * 8))), (None, 100, 100, 8_000));
+        let stats = |call: TestCall| (call.fault, call.sent, call.echoed, call.jitter_micros);
+        assert_eq!(stats(heard(|number| (30 < number).then_some(3))), (None, 100, 100, 0));
+        assert_eq!(stats(heard(|number| (number % 10 != 5).then_some(3))), (None, 100, 90, 0));
+        assert_eq!(stats(heard(|number| Some(u64::from(number % 2) * 8))), (None, 100, 100, 8_000));
         let choppy = heard(|number| (number % 4 == 0).then_some(3));
-        assert_eq!(figures(choppy), (Some(TestCallFault::AudioLost), 100, 25, 0));
-        assert_eq!(figures(heard(|_| None)), (Some(TestCallFault::NoAudio), 250, 0, 0));
+        assert_eq!(stats(choppy), (Some(TestCallFault::AudioLost), 100, 25, 0));
+        assert_eq!(stats(heard(|_| None)), (Some(TestCallFault::NoAudio), 250, 0, 0));
     }
 
     #[test]

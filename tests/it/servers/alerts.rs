@@ -15,7 +15,7 @@ mod silence;
 use std::time::Instant;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Attacker, Host1};
+use traffic::namespaces::DemoNamespace::{self, Attacker, Host1};
 
 use super::Lab;
 use crate::cluster::mail::server::SmtpServer;
@@ -23,7 +23,7 @@ use crate::support::{Scratch, output_of, thread_in, wait_for};
 use crate::{metrics, webhook};
 
 /// The operator's mail server and webhook are on a machine of the wire that nothing blocks.
-const OPERATOR: (Place, &str) = (Attacker, "10.77.0.66");
+const OPERATOR: (DemoNamespace, &str) = (Attacker, "10.77.0.66");
 const ALLOW_OPERATOR: &str = "allow = [\"10.77.0.66\"]\n";
 const RECIPIENT: &str = "noc@example.net";
 /// How many deadlines an alert may take.
@@ -81,12 +81,12 @@ impl Site {
     }
 
     /// Runs a line of the shell in a host's namespace.
-    fn shell(&self, place: Place, line: &str) -> String {
+    fn shell(&self, place: DemoNamespace, line: &str) -> String {
         output_of(self.lab.cluster.network.run_in(place, "/bin/sh").args(["-c", line]))
     }
 
     /// Fills a host's pool with the file `big`, beside the volumes of its servers.
-    fn fill_pool(&self, place: Place) {
+    fn fill_pool(&self, place: DemoNamespace) {
         let big = self.lab.pool(place).join("big").display().to_string();
         let grow = format!("fallocate -l $((n * 4))M {big} 2>/dev/null || break");
         self.shell(
@@ -95,7 +95,7 @@ impl Site {
         );
     }
 
-    fn empty_pool(&self, place: Place) {
+    fn empty_pool(&self, place: DemoNamespace) {
         let pool = self.lab.pool(place).display().to_string();
         self.shell(place, &format!("rm {pool}/big; sync -f {pool}"));
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2};
 
 use super::Lab;
 use super::lab::ELSEWHERE;
@@ -23,7 +23,7 @@ const LIST_FILES: &str =
 
 impl Lab {
     /// Moves the file of a pool out of a host that is off, as a technician moves a disk.
-    pub(super) fn rescue_pool(&self, place: Place, pool: &str) -> PathBuf {
+    pub(super) fn rescue_pool(&self, place: DemoNamespace, pool: &str) -> PathBuf {
         let old = self.directory(place).join("pools").join(pool).join("pool.img");
         let new = self.directory(place).with_file_name(format!("{pool}.img"));
         fs::rename(old, &new).unwrap();
@@ -33,7 +33,7 @@ impl Lab {
         new
     }
 
-    fn names_at(&self, place: Place) -> Vec<Value> {
+    fn names_at(&self, place: DemoNamespace) -> Vec<Value> {
         self.cluster.items(place, "/vps").iter().map(|vps| vps["name"].clone()).collect()
     }
 }
@@ -221,7 +221,7 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     fs::remove_dir_all(of_earlier_version).unwrap();
     lab.lose_hosts();
     let [described, bare] = [Host1, Host2].map(|place| lab.rescue_pool(place, "btrfs").display().to_string());
-    lab.lose_disks(&Place::HOSTS);
+    lab.lose_disks(&DemoNamespace::HOSTS);
 
     lab.add_other_cluster(false);
     let (code, said) = lab.attempt(ELSEWHERE, "storage adopt --path /var/empty/none");

@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3};
 
 use super::Lab;
 use super::life::guess_at;

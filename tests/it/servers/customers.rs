@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
-use traffic::namespaces::Place::{Host1, Host2, Office};
+use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Office};
 use traffic::stop::Stop;
 
 use super::Lab;
@@ -55,8 +55,8 @@ fn guess(lab: &Lab, account: u32) {
         give_up: Duration::from_secs(1),
     };
     let (target, words) =
-        (format!("{OWN}:5060").parse().unwrap(), Words::Numbers { first: 1_000, digits: 4 });
-    let options = GuessOptions { attack, target, account: account.to_string(), words, manner: Manner::Fpbx };
+        (format!("{OWN}:5060").parse().unwrap(), Wordlist::Numbers { first: 1_000, digits: 4 });
+    let options = GuessOptions { attack, target, account: account.to_string(), wordlist: words, tool: Tool::Fpbx };
     thread_in(&lab.cluster.network, Office, move || guess::run(&options, &Stop::new()).unwrap())
         .join()
         .unwrap();

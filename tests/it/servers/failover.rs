@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::thread;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::Lab;
 use super::telephone::{Call, create_pbx};
@@ -20,7 +20,7 @@ impl Lab {
         self.cluster.items(Host3, "/vps").into_iter().find(|vps| vps["name"] == name).unwrap()
     }
 
-    pub(super) fn wait_until_it_runs(&self, name: &str, place: Place) {
+    pub(super) fn wait_until_it_runs(&self, name: &str, place: DemoNamespace) {
         wait_for(3, &format!("{name} runs on {place}"), || {
             let vps = self.listed(name);
             vps["host"]["name"] == place.name() && vps["state"] == "running"
@@ -28,7 +28,7 @@ impl Lab {
     }
 
     /// Waits until this host, and no other beside the server's own, has recovery points of `pbx1`.
-    fn wait_until_copied_to(&self, place: Place) {
+    fn wait_until_copied_to(&self, place: DemoNamespace) {
         wait_for(2, &format!("the copy is on {place}"), || {
             let (own, mut points) =
                 (self.listed("pbx1")["host"].clone(), self.cluster.items(Host3, "/vps/pbx1/points"));
@@ -39,7 +39,7 @@ impl Lab {
 
     /// The defaults change the target with a routine copy, which comes every five minutes. A host
     /// is connected some moments before the log says that it is back, so one copy may be too early.
-    fn copy_until_the_target_is(&self, place: Place) {
+    fn copy_until_the_target_is(&self, place: DemoNamespace) {
         wait_until(&format!("a copy goes to {place}"), || {
             self.settle();
             self.run("server copy pbx1");
@@ -82,7 +82,7 @@ fn create_marked(lab: &Lab, template: &str) {
 }
 
 /// The first host dies and returns. Meanwhile the third one keeps the copy.
-fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&Lab, Place)) {
+fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&Lab, DemoNamespace)) {
     lab.start_engine_service(Host3, false);
     lab.run_at(Host3, "storage init --loop 1G");
     lab.wait_until_it_is_safe("pbx1");
@@ -99,7 +99,7 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&La
     lab.wait_until_copied_to(Host1);
     lab.settle();
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
-    assert_eq!(Place::HOSTS.map(|place| lab.containers(place)), [0, 1, 0]);
+    assert_eq!(DemoNamespace::HOSTS.map(|place| lab.containers(place)), [0, 1, 0]);
 
     lab.run("server failback --all-of host1");
     lab.wait_until_it_runs("pbx1", Host1);
@@ -136,7 +136,7 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     let Some(mut lab) = Lab::bare(test) else { return };
     lab.add_pools("3G");
     create_pbx(&lab);
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();

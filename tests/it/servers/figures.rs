@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::Lab;
 use crate::support::wait_until;
@@ -18,7 +18,7 @@ fn history(lab: &Lab) -> Vec<Value> {
     answer(lab, "/vps/pbx/history?step=minute")["items"].as_array().cloned().unwrap_or_default()
 }
 
-fn files(lab: &Lab, place: Place) -> usize {
+fn files(lab: &Lab, place: DemoNamespace) -> usize {
     let files = fs::read_dir(lab.cluster.data(place).join("figures")).into_iter().flatten().flatten();
     files.filter(|file| file.file_name() != "host").count()
 }

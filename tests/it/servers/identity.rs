@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use traffic::namespaces::Place::{self, Host1};
+use traffic::namespaces::DemoNamespace::{self, Host1};
 
 use super::Lab;
 use super::lab::{ELSEWHERE, EMULATION_STARVES_HOSTS, READY};
@@ -16,7 +16,7 @@ const IDENTITY: &str = "grep ^root: /etc/shadow; cat /etc/pbx.conf /etc/ssh/ssh_
 
 impl Lab {
     /// What a machine is, once cloud-init has finished.
-    fn identity_at(&self, place: Place, name: &str) -> String {
+    fn identity_at(&self, place: DemoNamespace, name: &str) -> String {
         wait_for(20, "the guest agent answers", || {
             self.command(place, &format!("server exec {name}"))
                 .args(["--", "true"])
@@ -33,13 +33,13 @@ impl Lab {
     }
 }
 
-fn with_input(lab: &Lab, place: Place, line: &str, input: &str) {
+fn with_input(lab: &Lab, place: DemoNamespace, line: &str, input: &str) {
     let (code, said) = lab.attempt_with(place, line, input);
     assert_eq!(code, 0, "{said}");
 }
 
 /// The identity of the machine that a command makes. It is deleted again.
-fn after(lab: &Lab, place: Place, line: &str, name: &str) -> String {
+fn after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> String {
     lab.run_at(place, line);
     let found = lab.identity_at(place, name);
     println!("after `{line}`:\n{found}");
@@ -105,7 +105,7 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     assert_eq!(after(&lab, Host1, &format!("server import {export} --as again"), "again"), own);
 
     lab.lose_hosts();
-    lab.lose_disks(&Place::HOSTS);
+    lab.lose_disks(&DemoNamespace::HOSTS);
     with_input(
         &lab,
         ELSEWHERE,

@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use traffic::namespaces::Place::{Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3};
 
 use super::Lab;
 use crate::support::{Scratch, output_of, wait_until};

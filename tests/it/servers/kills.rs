@@ -4,7 +4,7 @@
 use std::fs;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::Lab;
 use super::lab::READY;
@@ -154,14 +154,14 @@ fn newest_copy_of_noise(lab: &Lab) -> Vec<u8> {
 }
 
 /// The file `/noise` in the newest point of this kind, read from a host's pool.
-fn noise_in(lab: &Lab, place: Place, kind: &str) -> Vec<u8> {
+fn noise_in(lab: &Lab, place: DemoNamespace, kind: &str) -> Vec<u8> {
     let id = newest_point(lab, kind);
     let path = lab.subvolumes(place).into_iter().find(|path| path.contains(&id)).unwrap();
     fs::read(lab.pool(place).join(path).join("rootfs/noise")).unwrap()
 }
 
 /// The sizes of the unfinished streams in a host's pool.
-fn spools(lab: &Lab, place: Place) -> impl Iterator<Item = u64> {
+fn spools(lab: &Lab, place: DemoNamespace) -> impl Iterator<Item = u64> {
     let files = fs::read_dir(lab.pool(place).join("palisade/spools")).unwrap().flatten();
     files.filter_map(|file| Some(file.metadata().ok()?.len()))
 }
@@ -176,7 +176,7 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 }
 
 /// Makes what a job needs, and returns its command.
-fn prepare(lab: &Lab, job: &str, owner: Place, other: Place) -> String {
+fn prepare(lab: &Lab, job: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
     if servers(lab).iter().any(|vps| vps["name"] == "new") {
         lab.run("server remove new --purge");
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use traffic::namespaces::Namespaces;
-use traffic::namespaces::Place::{self, Host1, Host2};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2};
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
@@ -22,9 +22,9 @@ const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs
 /// Makes a read wait until its host has caught up with the cluster.
 const UP_TO_DATE: &str = "consistency=linearizable";
 /// The hosts with an engine service.
-pub(super) const READY: [Place; 2] = [Host1, Host2];
+pub(super) const READY: [DemoNamespace; 2] = [Host1, Host2];
 /// The place of the host `spare`, which is a cluster of its own.
-pub(crate) const ELSEWHERE: Place = Place::Attacker;
+pub(crate) const ELSEWHERE: DemoNamespace = DemoNamespace::Attacker;
 /// The reason for a long lease in the tests that boot Linux under emulation.
 pub(super) const EMULATION_STARVES_HOSTS: &str = "Emulation can starve the hosts for longer than a lease.";
 /// The section of a configuration that lets a host use servers on the wire.
@@ -34,7 +34,7 @@ pub(super) const OWN_SERVERS: &str = "[outside]\nallow = [\"10.77.0.0/24\"]\n";
 pub(crate) struct Lab {
     pub(crate) cluster: WireCluster,
     /// The engine services, each with its host.
-    services: Vec<(Place, Child)>,
+    services: Vec<(DemoNamespace, Child)>,
 }
 
 impl Lab {
@@ -67,7 +67,7 @@ impl Lab {
     fn configured(test: &str, sections: &str) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
-            Place::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
+            DemoNamespace::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
             let cluster =
                 WireCluster::start_on(network, |configuration| format!("{configuration}\n{sections}"));
             Self { cluster, services: Vec::new() }
@@ -87,7 +87,7 @@ impl Lab {
     }
 
     /// The same for any hosts, with these options of `storage init`.
-    pub(super) fn add_pools_at(&mut self, places: &[Place], options: &str, needs_zfs_fuse: bool) {
+    pub(super) fn add_pools_at(&mut self, places: &[DemoNamespace], options: &str, needs_zfs_fuse: bool) {
         for place in places {
             self.start_engine_service(*place, needs_zfs_fuse);
             self.run_at(*place, &format!("storage init {options}"));
@@ -120,33 +120,33 @@ impl Lab {
     }
 
     /// Plugs a host's cable in with `up`, or pulls it with `down`.
-    pub(super) fn set_cable(&self, place: Place, state: &str) {
-        let mut ip = self.cluster.network.run_in(Place::Wire, "/usr/sbin/ip");
+    pub(super) fn set_cable(&self, place: DemoNamespace, state: &str) {
+        let mut ip = self.cluster.network.run_in(DemoNamespace::Wire, "/usr/sbin/ip");
         output_of(ip.args(["link", "set", &format!("to-{place}"), state]));
     }
 
     /// The three hosts lose their cables and their power at once. Only their disks are left.
     pub(super) fn lose_hosts(&mut self) {
-        Place::HOSTS.into_iter().for_each(|place| self.set_cable(place, "down"));
-        for place in Place::HOSTS {
+        DemoNamespace::HOSTS.into_iter().for_each(|place| self.set_cable(place, "down"));
+        for place in DemoNamespace::HOSTS {
             self.kill(place);
             assert!(!self.directory(place).exists() || self.shut_down(place));
         }
     }
 
     /// Deletes the log, the keys and the pools of these hosts, which are off.
-    pub(super) fn lose_disks(&self, places: &[Place]) {
+    pub(super) fn lose_disks(&self, places: &[DemoNamespace]) {
         let folders = places.iter().flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
         folders.filter(|folder| folder.exists()).for_each(|folder| fs::remove_dir_all(folder).unwrap());
     }
 
     /// The folder of a host's engine service.
-    pub(super) fn directory(&self, place: Place) -> PathBuf {
+    pub(super) fn directory(&self, place: DemoNamespace) -> PathBuf {
         self.cluster.data(place).with_file_name("data-engines")
     }
 
     /// Starts a host's engine service, as its unit would.
-    pub(super) fn start_engine_service(&mut self, place: Place, with_zfs: bool) {
+    pub(super) fn start_engine_service(&mut self, place: DemoNamespace, with_zfs: bool) {
         let directory = self.directory(place);
         let log = File::options().create(true).append(true).open(directory.with_extension("log")).unwrap();
         let mut command =
@@ -159,12 +159,12 @@ impl Lab {
     }
 
     /// Kills a host and its engine service; its servers run on.
-    pub(super) fn kill(&mut self, place: Place) {
+    pub(super) fn kill(&mut self, place: DemoNamespace) {
         self.cluster.kill(place);
         self.kill_engine_service(place);
     }
 
-    pub(super) fn kill_engine_service(&mut self, place: Place) {
+    pub(super) fn kill_engine_service(&mut self, place: DemoNamespace) {
         for (_, mut service) in self.services.extract_if(.., |(at, ..)| *at == place) {
             service.kill().unwrap();
             service.wait().unwrap();
@@ -173,31 +173,31 @@ impl Lab {
 
     /// Stops a host's servers, as its machine does before it goes down; returns whether that
     /// worked.
-    pub(super) fn shut_down(&self, place: Place) -> bool {
+    pub(super) fn shut_down(&self, place: DemoNamespace) -> bool {
         let mut stop = self.cluster.network.run_in(place, binary());
         stop.args(["engines", "--stop-servers", "--directory"]).arg(self.directory(place));
         stop.output().is_ok_and(|output| output.status.success())
     }
 
     /// Starts the host and its engine service again.
-    pub(super) fn revive(&mut self, place: Place) {
+    pub(super) fn revive(&mut self, place: DemoNamespace) {
         self.start_engine_service(place, false);
         self.cluster.restart(place);
     }
 
     /// A command, whose words stand between spaces.
-    pub(super) fn command(&self, place: Place, line: &str) -> Command {
+    pub(super) fn command(&self, place: DemoNamespace, line: &str) -> Command {
         self.cluster.palisade(place, &line.split(' ').collect::<Vec<_>>())
     }
 
     /// The exit code of a command, and all that it prints.
-    pub(super) fn attempt(&self, place: Place, line: &str) -> (i32, String) {
+    pub(super) fn attempt(&self, place: DemoNamespace, line: &str) -> (i32, String) {
         let output = self.command(place, line).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 
     /// Runs a command that must succeed. One that found no leader had no effect, and is repeated.
-    pub(crate) fn run_at(&self, place: Place, line: &str) -> String {
+    pub(crate) fn run_at(&self, place: DemoNamespace, line: &str) -> String {
         let mut ended = (0, String::new());
         wait_until("the cluster has a leader", || {
             ended = self.attempt(place, line);
@@ -218,7 +218,7 @@ impl Lab {
     }
 
     /// The rows that a command prints at a host. A wait uses [`Self::items`] instead.
-    pub(super) fn rows_at(&self, place: Place, line: &str) -> Vec<Value> {
+    pub(super) fn rows_at(&self, place: DemoNamespace, line: &str) -> Vec<Value> {
         let output = output_of(&mut self.command(place, &format!("{line} --format jsonl")));
         output.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
     }
@@ -250,7 +250,7 @@ impl Lab {
     }
 
     /// A host loses its cable and its power.
-    pub(super) fn cut_power(&mut self, place: Place) {
+    pub(super) fn cut_power(&mut self, place: DemoNamespace) {
         self.set_cable(place, "down");
         self.kill(place);
         assert!(self.shut_down(place));
@@ -259,7 +259,7 @@ impl Lab {
     /// Waits until this address answers the office. The template `registrar` holds the whole
     /// program, so a test that copies a server often, and needs no SIP, uses `busybox` and this.
     pub(super) fn ping(&self, address: &str) {
-        let mut ping = self.cluster.network.run_in(Place::Office, "busybox");
+        let mut ping = self.cluster.network.run_in(DemoNamespace::Office, "busybox");
         ping.args(["ping", "-c", "1", "-W", "1", address]);
         wait_until("the server answers a ping", || ping.output().unwrap().status.success());
     }
@@ -272,7 +272,7 @@ impl Lab {
     /// The same, and the phone keeps registering during the work.
     pub(super) fn with_phone_at(&self, address: &str, work: impl FnOnce()) {
         let options = OfficeOptions {
-            address: Place::Office.ipv4().unwrap().into(),
+            address: DemoNamespace::Office.ipv4().unwrap().into(),
             first_port: 0,
             phones: 1,
             first_account: 100,
@@ -284,7 +284,7 @@ impl Lab {
         };
         let (stop, (registered, heard)) = (Stop::new(), std::sync::mpsc::channel());
         let inside = stop.clone();
-        let phone = thread_in(&self.cluster.network, Place::Office, move || {
+        let phone = thread_in(&self.cluster.network, DemoNamespace::Office, move || {
             office::run(&options, &inside, |figures| registered.send(figures.registered).unwrap_or_default())
                 .unwrap()
         });
@@ -298,14 +298,14 @@ impl Lab {
     }
 
     /// The bytes that a running host has got from the wire.
-    pub(super) fn received_bytes(&self, place: Place) -> u64 {
+    pub(super) fn received_bytes(&self, place: DemoNamespace) -> u64 {
         let devices =
             fs::read_to_string(format!("/proc/{}/net/dev", self.cluster.process_id(place))).unwrap();
         devices.split_once(" eth0:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
     }
 
     /// The number of containers that are attached to a host's bridge, beside its uplink and probes.
-    pub(super) fn containers(&self, place: Place) -> usize {
+    pub(super) fn containers(&self, place: DemoNamespace) -> usize {
         let list = || output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]));
         thread_in(&self.cluster.network, place, list)
             .join()
@@ -317,7 +317,7 @@ impl Lab {
     }
 
     /// The process of a host's engine service, and where it has mounted its pool of btrfs.
-    pub(super) fn mount(&self, place: Place) -> (u32, String) {
+    pub(super) fn mount(&self, place: DemoNamespace) -> (u32, String) {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
         let mount =
@@ -326,19 +326,19 @@ impl Lab {
     }
 
     /// The folder of that pool, as the service sees it.
-    pub(super) fn pool(&self, place: Place) -> PathBuf {
+    pub(super) fn pool(&self, place: DemoNamespace) -> PathBuf {
         let (service, mount) = self.mount(place);
         format!("/proc/{service}/root{mount}").into()
     }
 
     /// The folder of a pool in a file, as the service sees it.
-    pub(super) fn pool_named(&self, place: Place, name: &str) -> PathBuf {
+    pub(super) fn pool_named(&self, place: DemoNamespace, name: &str) -> PathBuf {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         format!("/proc/{}/root{}/pools/{name}/mount", service.id(), self.directory(place).display()).into()
     }
 
     /// Deletes the subvolume with this id in its name, as an administrator who needs room would.
-    pub(super) fn delete_subvolume(&self, place: Place, id: &str) {
+    pub(super) fn delete_subvolume(&self, place: DemoNamespace, id: &str) {
         let (service, mount) = self.mount(place);
         let path = self.subvolumes(place).into_iter().find(|path| path.contains(id)).unwrap();
         let line = format!("--target {service} --mount btrfs subvolume delete {mount}/{path}");
@@ -346,7 +346,7 @@ impl Lab {
     }
 
     /// The paths of all subvolumes in a host's pool.
-    pub(super) fn subvolumes(&self, place: Place) -> BTreeSet<String> {
+    pub(super) fn subvolumes(&self, place: DemoNamespace) -> BTreeSet<String> {
         let listed = output_of(Command::new("btrfs").args(["subvolume", "list"]).arg(self.pool(place)));
         listed.lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
     }
@@ -365,7 +365,7 @@ impl Lab {
     pub(super) fn wait_until_nothing_is_left_over(&self) {
         self.settle();
         let mut last = String::new();
-        let mut is_tidy = |place: Place| {
+        let mut is_tidy = |place: DemoNamespace| {
             let servers = self.items("/vps");
             let points = |vps: &Value| self.items(&format!("/vps/{}/points", vps["name"].as_str().unwrap()));
             let points = Vec::from_iter(servers.iter().flat_map(points));
@@ -389,7 +389,7 @@ impl Lab {
     pub(super) fn settle(&self) {
         let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
         // Commands go to either of these hosts, and the other one may not know of them yet.
-        for place in [Place::Host3, Host1] {
+        for place in [DemoNamespace::Host3, Host1] {
             wait_until("all tasks have ended", || {
                 self.cluster.items(place, &format!("/vps-tasks?{UP_TO_DATE}")).iter().all(is_over)
             });

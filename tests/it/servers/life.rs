@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use traffic::attackers::AttackOptions;
-use traffic::attackers::guess::{self, GuessOptions, Manner, Words};
-use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 use traffic::stop::Stop;
 
 use super::Lab;
@@ -23,10 +23,10 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
         requests: 200,
         give_up: Duration::from_secs(1),
     };
-    let words = Words::Numbers { first: 1_000, digits: 4 };
-    let options = GuessOptions { attack, target, account: "101".to_owned(), words, manner: Manner::Fpbx };
+    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
+    let options = GuessOptions { attack, target, account: "101".to_owned(), wordlist: words, tool: Tool::Fpbx };
     let guess = move || guess::run(&options, &Stop::new()).unwrap();
-    let figures = thread_in(&lab.cluster.network, Place::Attacker, guess).join().unwrap();
+    let figures = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess).join().unwrap();
     assert!(10 <= figures.rejected, "the server has not answered enough guesses: {figures:?}");
 }
 
@@ -89,7 +89,7 @@ fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str
     assert!(lab.rows("server logs pbx").iter().all(|row| row["line"].is_string()));
 }
 
-fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: Place) {
+fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: DemoNamespace) {
     wait_until("the volume is counted", || !lab.vps("pbx")["storage"]["referenced_bytes"].is_null());
     let vps = lab.rows("server show pbx").remove(0);
     assert_eq!((&vps["state"], &vps["host"]["name"]), (&"running".into(), &place.name().into()));
@@ -131,7 +131,7 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
     lab.run("server mac main 02-AA-00-00-00-01 --live");
     assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:01");
     wait_until("the office has heard of the new address", || {
-        let mut neighbours = lab.cluster.network.run_in(Place::Office, "/usr/sbin/ip");
+        let mut neighbours = lab.cluster.network.run_in(DemoNamespace::Office, "/usr/sbin/ip");
         output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
     });
     assert!(
@@ -144,7 +144,7 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
     assert_eq!(lab.vps("main")["running_mac"], "02:aa:00:00:00:02");
 }
 
-fn one_command_acts_on_several_servers(lab: &Lab, place: Place) {
+fn one_command_acts_on_several_servers(lab: &Lab, place: DemoNamespace) {
     let names = |line: &str| Vec::from_iter(lab.rows(line).iter().map(|row| row["name"].clone()));
     lab.refused("server stop main typo", 3, "typo");
     assert_eq!(lab.vps("main")["wanted"], "running");

@@ -4,7 +4,7 @@ use std::sync::Barrier;
 use std::thread;
 
 use serde_json::json;
-use traffic::namespaces::Place::{self, Host1, Host2, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
 use super::Lab;
 use crate::cluster::Request;
@@ -95,11 +95,11 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
     lab.run("customer set acme --servers 7");
     let start = Barrier::new(200);
     let create = |number: usize| {
-        let (place, name) = (Place::HOSTS[number % 3], format!("s{number}"));
+        let (place, name) = (DemoNamespace::HOSTS[number % 3], format!("s{number}"));
         let body = json!({ "name": name, "partition": "acme", "memory_bytes": 16 << 20, "start": false });
         let request = Request { method: "POST", path: "/vps", key: &name, body: &body };
         let mut ended = (0, String::new());
-        lab.cluster.network.door(place).unwrap().enter().unwrap();
+        lab.cluster.network.handle(place).unwrap().enter().unwrap();
         start.wait();
         // A host that is busy or has no leader has done nothing, so the request is repeated.
         wait_until("the request is decided", || {

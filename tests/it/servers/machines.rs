@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::Lab;
 use super::kills::watch;
@@ -63,39 +63,39 @@ impl Machines {
         Some(machines)
     }
 
-    fn id(&self, place: Place) -> &str {
+    fn id(&self, place: DemoNamespace) -> &str {
         if place == ELSEWHERE { &self.id_at_site } else { &self.id }
     }
 
-    fn folder(&self, place: Place) -> PathBuf {
+    fn folder(&self, place: DemoNamespace) -> PathBuf {
         self.lab.directory(place).join("servers").join(self.id(place))
     }
 
-    fn volume(&self, place: Place) -> PathBuf {
+    fn volume(&self, place: DemoNamespace) -> PathBuf {
         self.lab.directory(place).join("pools/qcow2/palisade/volumes").join(self.id(place))
     }
 
     /// Fills a block of the disk with this byte, as the guest would.
-    fn write(&self, place: Place, byte: u8) {
+    fn write(&self, place: DemoNamespace, byte: u8) {
         let drive = "/machine/peripheral-anon/device[0]/virtio-backend";
         let line = format!("qemu-io -d {drive} \"write -P {byte} 1M 64k\"");
         assert_eq!(monitor(&self.folder(place), &line).unwrap(), "");
     }
 
-    fn runs_with(&self, place: Place, byte: u8) {
+    fn runs_with(&self, place: DemoNamespace, byte: u8) {
         self.counts_on(place);
         let read = ["-r", "-U", "-c", &format!("read -P {byte} 1M 64k")];
         output_of(Command::new("qemu-io").args(read).arg(self.volume(place).join("disk.qcow2")));
     }
 
-    fn counts_on(&self, place: Place) -> u64 {
+    fn counts_on(&self, place: DemoNamespace) -> u64 {
         let mut last = None;
         wait_until("the machine counts", || has_counted(&self.folder(place), &mut last));
         last.unwrap().1
     }
 
     /// The machine's host and the other one, once all is settled. It has not booted again.
-    fn hosts(&self) -> [Place; 2] {
+    fn hosts(&self) -> [DemoNamespace; 2] {
         self.lab.settle();
         wait_until("the machine is shown as running", || self.lab.vps("vm")["state"] == "running");
         let hosts = if self.lab.vps("vm")["host"]["name"] == "host1" { READY } else { [Host2, Host1] };

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use rustix::fs::{CWD, FileType, Mode, XattrFlags, lgetxattr, lremovexattr, lsetxattr, mknodat};
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::DemoNamespace::Host1;
 
 use super::Lab;
 use crate::support::{KilledOnDrop, Scratch, output_of};

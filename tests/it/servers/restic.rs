@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::json;
-use traffic::namespaces::Place::{Host1, Host2};
+use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
 use super::Lab;
 use super::lab::ELSEWHERE;

@@ -5,12 +5,12 @@ mod neighbours;
 use std::fs;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2};
 
 use super::Lab;
 use crate::support::{output_of, wait_until};
 
-fn ip(lab: &Lab, place: Place, line: &str) -> String {
+fn ip(lab: &Lab, place: DemoNamespace, line: &str) -> String {
     output_of(lab.cluster.network.run_in(place, "/usr/sbin/ip").args(line.split(' ')))
 }
 

@@ -5,7 +5,7 @@ mod faults;
 use std::io::Write;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2};
 
 use super::Lab;
 use super::lab::ELSEWHERE;
@@ -15,7 +15,7 @@ const ADDRESS: &str = "10.77.0.20";
 
 impl Lab {
     /// Runs a command that reads this text, and returns its exit code and all that it prints.
-    pub(super) fn attempt_with(&self, place: Place, line: &str, input: &str) -> (i32, String) {
+    pub(super) fn attempt_with(&self, place: DemoNamespace, line: &str, input: &str) -> (i32, String) {
         let (read, mut written) = std::io::pipe().unwrap();
         written.write_all(input.as_bytes()).unwrap();
         drop(written);
@@ -40,11 +40,11 @@ impl Lab {
     }
 
     /// Runs a line of the shell in a server, in the cluster of this host.
-    pub(super) fn shell_at(&self, place: Place, name: &str, line: &str) -> String {
+    pub(super) fn shell_at(&self, place: DemoNamespace, name: &str, line: &str) -> String {
         output_of(self.command(place, &format!("server exec {name}")).args(["--", "sh", "-c", line]))
     }
 
-    fn server_at(&self, place: Place) -> Value {
+    fn server_at(&self, place: DemoNamespace) -> Value {
         self.cluster.items(place, "/vps").pop().unwrap_or_default()
     }
 }

@@ -24,7 +24,7 @@ use std::thread;
 use std::time::Instant;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 pub(super) use self::call::Call;
 use self::customer::{Customer, Point};
@@ -78,7 +78,7 @@ impl Store {
     }
 
     /// Gives these hosts a pool, and the cluster the wire as its network.
-    fn add_pools(&self, lab: &mut Lab, places: &[Place]) {
+    fn add_pools(&self, lab: &mut Lab, places: &[DemoNamespace]) {
         lab.add_pools_at(places, self.pool, self.needs_zfs_fuse);
     }
 
@@ -105,9 +105,9 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
         "The test must know which rows the newest copy holds, so no round may make another.",
     );
     let store = Store::chosen();
-    store.add_pools(&mut lab, &Place::HOSTS);
+    store.add_pools(&mut lab, &DemoNamespace::HOSTS);
     create(&lab, &store);
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();

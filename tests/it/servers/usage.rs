@@ -15,7 +15,7 @@ use std::time::{Duration, Instant, SystemTime};
 use log_format::time::Timestamp;
 use projections::decide::Month;
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::Lab;
 use crate::clocks::FAKETIME;
@@ -119,7 +119,7 @@ fn now() -> Timestamp {
 
 /// Restarts hosts with a clock that is so many seconds ahead. A running host would not follow a
 /// step.
-fn restart_ahead(lab: &mut Lab, places: &[Place], seconds: u64) {
+fn restart_ahead(lab: &mut Lab, places: &[DemoNamespace], seconds: u64) {
     let offset = format!("+{seconds}");
     let faked = [("LD_PRELOAD", FAKETIME), ("FAKETIME", &offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
     places.iter().for_each(|place| lab.cluster.restart_with(*place, &faked));
@@ -136,7 +136,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     // The month ends during the third run, unless the machine is slow.
     let month = Month::at(now());
     let ahead = month.next().start().since(now()).as_secs().saturating_sub(75 + 150 * u64::from(minutes));
-    restart_ahead(&mut lab, &Place::HOSTS, ahead);
+    restart_ahead(&mut lab, &DemoNamespace::HOSTS, ahead);
     wait_until("the hosts are back", || lab.cluster.is_whole());
     lab.add_pools("1G");
     lab.run("customer add acme");

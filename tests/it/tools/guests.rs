@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::process::Command;
 
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 use crate::support::output_of;
 
@@ -28,7 +28,7 @@ impl Guest {
     /// Creates the namespace with a link to the network's bridge and the addresses 10.77.`digits`.1
     /// and fd77:`digits`::1. [`add_routes`] lets the hosts reach it.
     pub(super) fn connect(network: &Namespaces, digits: u8) -> Self {
-        let (wire, link) = (network.name(Place::Wire), format!("to-guest{digits}"));
+        let (wire, link) = (network.name(DemoNamespace::Wire), format!("to-guest{digits}"));
         let name = format!("{wire}-guest{digits}");
         ip(&["netns", "add", &name]);
         // Created first, so that the namespace is deleted even if a later step fails.
@@ -73,7 +73,7 @@ impl Drop for Guest {
 
 /// Adds routes to the guests on every host.
 pub(super) fn add_routes(network: &Namespaces) {
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         for all in ["10.77.0.0/16", "fd77::/16"] {
             ip(&["-n", &network.name(place), "route", "add", all, "dev", "eth0"]);
         }

@@ -14,7 +14,7 @@ use std::sync::Mutex;
 use std::thread;
 
 use log_format::event::Sanction;
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 use traffic::registrar::password_of;
 
 use super::catalogue::{ATTACKS, Expected, OFFICE, Row, Tool};
@@ -58,14 +58,14 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
         attackers.map(|(digits, row)| (Guest::connect(&network, digits), row)).collect();
     let people: Vec<&Row> = OFFICE.iter().filter(|row| toolbox.has(row.tool)).collect();
 
-    let _challenging = Kamailio::start(&network, Place::Host1, Policy::ChallengeAsAsterisk);
-    let _telling = Kamailio::start(&network, Place::Host2, Policy::NotFound);
-    let _names_and_files = names_and_files(&network, Place::Host1, toolbox.folder.path());
+    let _challenging = Kamailio::start(&network, DemoNamespace::Host1, Policy::ChallengeAsAsterisk);
+    let _telling = Kamailio::start(&network, DemoNamespace::Host2, Policy::NotFound);
+    let _names_and_files = names_and_files(&network, DemoNamespace::Host1, toolbox.folder.path());
     let mut recorder = Recorder::start(&network);
     let runs = people.iter().map(|row| (&office, *row));
     toolbox.run_all(runs.chain(attackers.iter().map(|(guest, row)| (guest, *row))));
     let last = || UdpSocket::bind("10.77.0.13:0").unwrap().send_to(LAST, "10.77.0.12:9").unwrap();
-    assert_eq!(thread_in(&network, Place::Host3, last).join().unwrap(), LAST.len());
+    assert_eq!(thread_in(&network, DemoNamespace::Host3, last).join().unwrap(), LAST.len());
     let recording = recorder.finish(LAST);
 
     let verdicts = Verdicts::of(&recording);
@@ -272,7 +272,7 @@ fn is_installed(program: &str) -> bool {
 }
 
 /// A DNS server that knows `pbx.example.net`, and a TFTP server with the files in `files`.
-fn names_and_files(network: &Namespaces, place: Place, folder: &Path) -> KilledOnDrop {
+fn names_and_files(network: &Namespaces, place: DemoNamespace, folder: &Path) -> KilledOnDrop {
     let addresses = [IpAddr::from(place.ipv4().unwrap()), place.ipv6().unwrap().into()];
     let mut arguments: Vec<String> =
         addresses.iter().map(|address| format!("--listen-address={address}")).collect();

@@ -12,7 +12,7 @@ use std::process::{Child, Command, Stdio};
 
 use sensors::{Frame, PcapFile};
 use serde_json::Value;
-use traffic::namespaces::{Namespaces, Place};
+use traffic::namespaces::{Namespaces, DemoNamespace};
 
 use crate::support::{Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
@@ -29,7 +29,7 @@ impl Recorder {
     pub(super) fn start(network: &Namespaces) -> Self {
         let folder = Scratch::new("recorder");
         let log = File::create(folder.path().join("log")).unwrap();
-        let mut command = network.run_in(Place::Wire, "tcpdump");
+        let mut command = network.run_in(DemoNamespace::Wire, "tcpdump");
         // Written immediately and as root, with a buffer (in KiB) for the floods.
         command.args(["-i", "br0", "-n", "-s", "0", "-U", "-B", "32768", "-Z", "root", "-w"]);
         command.arg(folder.path().join("all.pcap"));

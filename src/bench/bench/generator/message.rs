@@ -51,22 +51,22 @@ impl Writer {
 
     /// A record of the capture: its header, the frame, the message.
     pub(super) fn record(&mut self, due: &Due, place: u64, at: u64) -> io::Result<&[u8]> {
-        let words = Words::new(due, place, self.phones);
+        let fields = MessageFields::new(due, place, self.phones);
         self.text.clear();
-        words.write(&mut self.text)?;
+        fields.write(&mut self.text)?;
         self.record.clear();
         self.record.extend_from_slice(&low_half(at / 1_000_000).to_le_bytes());
         self.record.extend_from_slice(&low_half(at % 1_000_000).to_le_bytes());
         let length = low_half(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
-        frame(&words, place, &self.text, &mut self.record);
+        frame(&fields, place, &self.text, &mut self.record);
         Ok(&self.record)
     }
 }
 
 /// Contents of a message.
-struct Words<'a> {
+struct MessageFields<'a> {
     due: &'a Due,
     client: Ipv4Addr,
     port: u16,
@@ -82,7 +82,7 @@ struct Words<'a> {
     response: u64,
 }
 
-impl<'a> Words<'a> {
+impl<'a> MessageFields<'a> {
     fn new(due: &'a Due, place: u64, phones: u64) -> Self {
         let is_attack = due.step.is_attack();
         let phone = due.id & 0xff_ffff;
@@ -275,20 +275,20 @@ fn method(step: Step) -> &'static str {
 }
 
 /// Ethernet, IPv4 and UDP around a message, with right checksums.
-fn frame(words: &Words<'_>, place: u64, text: &[u8], out: &mut Vec<u8>) {
+fn frame(fields: &MessageFields<'_>, place: u64, text: &[u8], out: &mut Vec<u8>) {
     const ETHERNET_IPV4: [u8; 2] = [8, 0];
-    let [_, second, third, fourth] = words.due.client.to_be_bytes();
+    let [_, second, third, fourth] = fields.due.client.to_be_bytes();
     let client_mac = [2, 0, second, third, fourth, 1];
     let server_mac = [2, 0, 0, 0, 0, 2];
-    let is_request = words.due.step.is_request();
+    let is_request = fields.due.step.is_request();
     let (source, target, ports) = if is_request {
         out.extend_from_slice(&server_mac);
         out.extend_from_slice(&client_mac);
-        (words.due.client, PBX, (words.port, SIP))
+        (fields.due.client, PBX, (fields.port, SIP))
     } else {
         out.extend_from_slice(&client_mac);
         out.extend_from_slice(&server_mac);
-        (PBX, words.due.client, (SIP, words.port))
+        (PBX, fields.due.client, (SIP, fields.port))
     };
     out.extend_from_slice(&ETHERNET_IPV4);
     let length = text.len() as u64;

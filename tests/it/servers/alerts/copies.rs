@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use traffic::namespaces::Place::{Host1, Host2};
+use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
 use super::Site;
 use crate::support::wait_for;

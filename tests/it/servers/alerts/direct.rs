@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Host2, Host3};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::{DEADLINES, RECIPIENT, Site};
 use crate::support::wait_for;
@@ -39,7 +39,7 @@ fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
     wait_for(DEADLINES, "the host has saved that it has sent the alert", || {
         fs::read_to_string(&file).is_ok_and(|saved| saved.contains("\"waiting\":[]"))
     });
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         site.lab.cluster.restart_with(place, &[]);
     }
     site.reaches_all(("no-leader", ""), true);

@@ -1,6 +1,6 @@
 //! Hosts whose servers fail over, wait for a person, or cannot be drained.
 
-use traffic::namespaces::Place::{Host1, Host2};
+use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
 use super::{DEADLINES, RECIPIENT, Site};
 use crate::support::{wait_for, wait_until};

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::{ALLOW_OPERATOR, Site};
 use crate::clocks::FAKETIME;
@@ -37,7 +37,7 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
 
 impl Site {
     /// Restarts a host with one text of its configuration replaced.
-    pub(super) fn reconfigure(&mut self, place: Place, old: &str, new: &str) {
+    pub(super) fn reconfigure(&mut self, place: DemoNamespace, old: &str, new: &str) {
         self.lab.cluster.reboot(place, |text| {
             assert!(text.contains(old), "{text}");
             text.replacen(old, new, 1)

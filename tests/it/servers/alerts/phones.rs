@@ -4,7 +4,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use serde_json::json;
-use traffic::namespaces::Place::Office;
+use traffic::namespaces::DemoNamespace::Office;
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 

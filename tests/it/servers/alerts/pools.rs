@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::DemoNamespace::Host1;
 
 use super::Site;
 use crate::support::output_of;

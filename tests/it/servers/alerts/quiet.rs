@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use traffic::namespaces::Place::{Host1, Host2, Office};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Office};
 use traffic::stop::Stop;
 
 use super::phones::Phones;
@@ -58,7 +58,7 @@ fn round(site: &mut Site) -> usize {
         step(site);
         wait_for(DEADLINES, "the cluster is whole", || site.lab.cluster.is_whole());
         site.wait_for_state("pbx", "running");
-        let office = site.lab.cluster.network.door(Office).unwrap();
+        let office = site.lab.cluster.network.handle(Office).unwrap();
         let talk = move || {
             office.enter().unwrap();
             let call = Call::to_the_echo(104);

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 
 use ipnet::IpNet;
 use log_format::time::Timestamp;
-use traffic::namespaces::Place::{Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3, Office};
 
 use super::{RECIPIENT, Site};
 use crate::support::{KilledOnDrop, Scratch, output_of, thread_in, wait_for, wait_until};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::DemoNamespace::Host1;
 
 use super::{DEADLINES, Site};
 use crate::support::wait_for;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use traffic::prng::Prng;
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::DemoNamespace::Host1;
 
 use super::Lab;
 use crate::support::{output_of, wait_for};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-use traffic::namespaces::Place::{Host1, Office};
+use traffic::namespaces::DemoNamespace::{Host1, Office};
 
 use super::Lab;
 use crate::servers::lab::OWN_SERVERS;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Child, Command, Stdio};
 
-use traffic::namespaces::Place::{self, Host1, Host2, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
 use super::Lab;
 use crate::servers::init::init_below;
@@ -42,7 +42,7 @@ struct Guest {
 }
 
 impl Guest {
-    fn create(lab: &Lab, name: &str, partition: &str, place: Place) -> Self {
+    fn create(lab: &Lab, name: &str, partition: &str, place: DemoNamespace) -> Self {
         lab.run(&format!("server add {name} --customer {partition} --on {place} --memory 64M --grace 1"));
         let vps = lab.vps(name);
         let folder = lab.cluster.data(place).with_file_name("data-engines/servers");

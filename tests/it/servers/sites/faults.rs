@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use serde_json::Value;
-use traffic::namespaces::Place::Host1;
+use traffic::namespaces::DemoNamespace::Host1;
 
 use super::{ELSEWHERE, Lab};
 use crate::support::{output_of, wait_for};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use sip::builder::Request;
 use sip::digest;
 use traffic::prng::Prng;
-use traffic::namespaces::Place::Office;
+use traffic::namespaces::DemoNamespace::Office;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 

@@ -7,7 +7,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use traffic::namespaces::Place::Office;
+use traffic::namespaces::DemoNamespace::Office;
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 

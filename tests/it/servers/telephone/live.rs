@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use traffic::namespaces::Place::{self, Host1, Host2, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
 use super::{Call, Customer, Lab, PBX, TOOLS, act, copy, take_over, wait};
 use crate::servers::lab::EMULATION_STARVES_HOSTS;
@@ -35,7 +35,7 @@ fn lab_for_machines(test: &str) -> Option<Lab> {
     lab.without_default_copies(
         "A round would replace the copy whose rows are known, or lengthen a measured gap.",
     );
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         lab.start_engine_service(place, false);
         lab.run_at(place, "storage init --kind qcow2");
     }
@@ -50,7 +50,7 @@ fn create(lab: &Lab, image: &str, more: &str) {
 }
 
 fn in_office(lab: &Lab, work: impl FnOnce() + Send) {
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
@@ -110,12 +110,12 @@ struct Bare<'a> {
     lab: &'a Lab,
     qemu: Child,
     folder: Scratch,
-    place: Place,
+    place: DemoNamespace,
 }
 
 impl<'a> Bare<'a> {
     /// With `is_target` it waits for a machine, and has an empty disk.
-    fn start(lab: &'a Lab, place: Place, is_target: bool) -> Self {
+    fn start(lab: &'a Lab, place: DemoNamespace, is_target: bool) -> Self {
         let (folder, guest) =
             (Scratch::new(&format!("bare-{place}")), Path::new(TOOLS).join("reference-machine"));
         let disk =

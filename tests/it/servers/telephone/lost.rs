@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use traffic::namespaces::Place::{self, Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{Customer, Point};
 use super::{Lab, PBX, Store, act, bare_lab, create, wait};
@@ -22,7 +22,7 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send)
     store.add_pools(&mut lab, &READY);
     create(&lab, &store);
     lab.add_other_cluster(store.needs_zfs_fuse);
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
@@ -48,7 +48,7 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
             lab.run("replication add geo --to-site offsite --every 24h --servers pbx --no-measure");
             lab.run("replication pause geo");
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");
-            lab.lose_disks(&Place::HOSTS);
+            lab.lose_disks(&DemoNamespace::HOSTS);
             lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
             lab.run_at(ELSEWHERE, "site takeover main --all --i-know-the-source-is-off");
             customer.continues_from(point);
@@ -109,7 +109,7 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
         let options = format!("s3:http://{}/pbx --env-file {}", S3Server::ADDRESS, keys.display());
         let password = lab.add_repository(&options);
         let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
-        lab.lose_disks(&Place::HOSTS);
+        lab.lose_disks(&DemoNamespace::HOSTS);
         lab.run_at(ELSEWHERE, "storage init --loop 3G");
         let line = format!("backup dataset add cloud --password-stdin --restic {options}");
         let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
@@ -128,7 +128,7 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
             let server = RestServer::start(lab, "writer");
             let password = lab.add_repository(&format!("{} --never-delete", server.options));
             let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
-            lab.lose_disks(&Place::HOSTS);
+            lab.lose_disks(&DemoNamespace::HOSTS);
             drop(server);
             let server = RestServer::start(lab, "reader");
             lab.run_at(ELSEWHERE, "storage init --loop 3G");
@@ -149,7 +149,7 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
 
 /// Registers a real phone in the office, and has `pbx` of this host's cluster call it. An
 /// account has one contact, so it is none of the customer's own.
-pub(super) fn ring_a_phone(lab: &Lab, at: Place) {
+pub(super) fn ring_a_phone(lab: &Lab, at: DemoNamespace) {
     let (folder, password) = (Scratch::new("phone"), traffic::registrar::password_of("103"));
     let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
     fs::write(folder.path().join("config"), config).unwrap();

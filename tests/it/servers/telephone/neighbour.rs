@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-use traffic::namespaces::Place::{self, Host1, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 use super::customer::Customer;
 use super::{Lab, PBX, Store, TOOLS, bare_lab, create, patience, wait};
@@ -42,7 +42,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     let scratch = Scratch::new("neighbour");
     create_neighbour(&lab, is_machine.then(|| (scratch.path(), &store)));
 
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     let said = thread::scope(|scope| {
         let work = scope.spawn(|| {
             office.enter().unwrap();
@@ -60,7 +60,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         let shown = lab.run("server show neighbour");
         claims.iter().all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
     });
-    for place in Place::HOSTS {
+    for place in DemoNamespace::HOSTS {
         assert!(lab.rows_at(place, "blocks").is_empty());
     }
 }

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use serde_json::{Value, json};
-use traffic::namespaces::Place::{Host1, Host2, Host3, Office};
+use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3, Office};
 
 use super::{Lab, PBX, wait};
 use crate::support::{output_of, wait_for};

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::thread;
 
 use serde_json::Value;
-use traffic::namespaces::Place::{self, Host1, Office};
+use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 use super::lost::ring_a_phone;
 use super::{Call, Lab, Store, create, wait};
@@ -50,7 +50,7 @@ fn a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server() {
     let test = "a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server";
     let Some(mut lab) = Lab::bare(test) else { return };
     let store = Store { pool: "--loop 12G", ..Store::chosen() };
-    store.add_pools(&mut lab, &Place::HOSTS);
+    store.add_pools(&mut lab, &DemoNamespace::HOSTS);
     create(&lab, &store);
     for number in 1..SERVERS {
         lab.run(&format!("server clone pbx {} --address {}", name(number), address(number)));
@@ -61,7 +61,7 @@ fn a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server() {
             lab.rows("server list --pbx asterisk").iter().any(|row| row["name"] == name(number))
         });
     }
-    let office = lab.cluster.network.door(Office).unwrap();
+    let office = lab.cluster.network.handle(Office).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();

@@ -60,21 +60,22 @@ pub(super) fn rounded(number: f64, digits: i32) -> f64 {
 }
 
 #[derive(Serialize)]
-struct Figure<'a, T> {
+struct Measurement<'a, T> {
     bench: &'a str,
-    figure: &'a str,
+    #[serde(rename = "figure")]
+    measurement: &'a str,
     #[serde(flatten)]
     measured: T,
 }
 
 /// Prints one figure of the log.
-pub(super) fn print(figure: &str, measured: impl Serialize) {
-    print_of("log", figure, measured);
+pub(super) fn print(measurement: &str, measured: impl Serialize) {
+    print_of("log", measurement, measured);
 }
 
 /// Prints one figure of a benchmark.
-pub(super) fn print_of(bench: &str, figure: &str, measured: impl Serialize) {
-    output::item(&Figure { bench, figure, measured });
+pub(super) fn print_of(bench: &str, measurement: &str, measured: impl Serialize) {
+    output::item(&Measurement { bench, measurement, measured });
 }
 
 #[cfg(test)]

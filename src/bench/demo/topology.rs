@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use anyhow::Context;
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use log_format::ids::ClusterId;
-use traffic::namespaces::{Leftovers, Namespaces, Place};
+use traffic::namespaces::{Leftovers, Namespaces, DemoNamespace};
 use traffic::relay;
 use traffic::stop::Stop;
 use traffic::tap::{AddressMap, Tap};
@@ -21,7 +21,7 @@ const PEER_PORT: u16 = 7100;
 const INNER_CONSOLE_PORT: u16 = 8443;
 
 /// The demo's network and the folders of its hosts.
-pub(super) enum Stage {
+pub(super) enum Topology {
     /// Namespaces, as root.
     Wire {
         /// The namespaces; gone when dropped.
@@ -42,7 +42,7 @@ pub(super) enum Stage {
     },
 }
 
-impl Stage {
+impl Topology {
     /// Creates the network and the hosts' folders.
     pub(super) fn set(folder: &Path, console: SocketAddr, unprivileged: bool) -> anyhow::Result<Self> {
         if unprivileged || !rustix::process::geteuid().is_root() {
@@ -54,7 +54,7 @@ impl Stage {
         }
         let namespaces = Namespaces::create().context("make the demo's network namespaces")?;
         let hosts: Vec<NewHost> =
-            (1..).zip(Place::HOSTS).map(|(number, place)| wire_host(number, place)).collect();
+            (1..).zip(DemoNamespace::HOSTS).map(|(number, place)| wire_host(number, place)).collect();
         let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
         Ok(Self::Wire { namespaces, console, hosts })
     }
@@ -101,29 +101,29 @@ impl Stage {
 
     /// A command that runs in this host's network.
     pub(super) fn command(&self, host: usize, program: &Path) -> Command {
-        match (self, Place::HOSTS.get(host)) {
+        match (self, DemoNamespace::HOSTS.get(host)) {
             (Self::Wire { namespaces, .. }, Some(place)) => namespaces.run_in(*place, program),
             (Self::Wire { .. } | Self::Loopback { .. }, _) => Command::new(program),
         }
     }
 
     /// The namespaces, and a host's place in them.
-    pub(super) fn wire_of(&self, host: usize) -> anyhow::Result<(&Namespaces, Place)> {
+    pub(super) fn wire_of(&self, host: usize) -> anyhow::Result<(&Namespaces, DemoNamespace)> {
         let Self::Wire { namespaces, .. } = self else { anyhow::bail!("a host on loopback has no cable") };
-        Ok((namespaces, *Place::HOSTS.get(host).context("find the host")?))
+        Ok((namespaces, *DemoNamespace::HOSTS.get(host).context("find the host")?))
     }
 
     /// Starts a thread in this place's network.
     pub(super) fn spawn(
         &self,
-        place: Place,
+        place: DemoNamespace,
         run: impl FnOnce() + Send + 'static,
     ) -> anyhow::Result<JoinHandle<()>> {
-        let door = match self {
-            Self::Wire { namespaces, .. } => Some(namespaces.door(place)?),
+        let handle = match self {
+            Self::Wire { namespaces, .. } => Some(namespaces.handle(place)?),
             Self::Loopback { .. } => None,
         };
-        let thread = move || match door.map_or(Ok(()), |door| door.enter()) {
+        let thread = move || match handle.map_or(Ok(()), |handle| handle.enter()) {
             Ok(()) => run(),
             Err(error) => eprintln!("palisade: {:#}", anyhow::Error::from(error)),
         };
@@ -151,7 +151,7 @@ impl Stage {
     }
 
     /// Gives a place these addresses, beside its own.
-    pub(super) fn add_sources(&self, place: Place, numbers: &[u8]) -> anyhow::Result<()> {
+    pub(super) fn add_sources(&self, place: DemoNamespace, numbers: &[u8]) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {
                 let addresses = numbers.iter().map(|number| self.source(*number));
@@ -189,7 +189,7 @@ impl Stage {
         let target = SocketAddr::from(([127, 0, 0, 1], INNER_CONSOLE_PORT));
         let (inner_path, inner_stop, outer_stop) = (path.clone(), stop.clone(), stop.clone());
         let inner =
-            self.spawn(Place::Host1, move || report(relay::inner(&inner_path, target, &inner_stop)))?;
+            self.spawn(DemoNamespace::Host1, move || report(relay::inner(&inner_path, target, &inner_stop)))?;
         let outer = std::thread::Builder::new()
             .name("console relay".to_owned())
             .spawn(move || report(relay::outer(&listener, &path, &outer_stop)))?;
@@ -210,7 +210,7 @@ fn new_cluster(hosts: Vec<NewHost>) -> anyhow::Result<NewCluster> {
     Ok(NewCluster { id: ClusterId::new(id), hosts })
 }
 
-fn wire_host(number: u8, place: Place) -> NewHost {
+fn wire_host(number: u8, place: DemoNamespace) -> NewHost {
     let address = place.ipv4().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4);
     NewHost {
         name: format!("host{number}"),
