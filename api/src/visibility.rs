@@ -276,7 +276,7 @@ impl Viewer<'_> {
             E::SipAnswered(event) => subject(&event.subject),
             E::PointLost(event) => subject(&event.subject),
             E::SnapshotRemoved(event) => subject(&event.subject),
-            E::PointChecked(event) => subject(&event.subject),
+            E::RecoveryPointTested(event) => subject(&event.subject),
             E::VpsAdopted(event) => subject(&event.subject),
             E::WhereaboutsSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),

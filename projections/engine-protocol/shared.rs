@@ -21,7 +21,8 @@ pub struct Attachment {
     /// Whether the server is new in the pool, so that a missing image is made.
     pub is_new: bool,
     /// Whether it is a drill's copy. Its QEMU has no network, so its disk stays a file.
-    pub is_drill: bool,
+    #[serde(rename = "is_drill")]
+    pub is_restore_test: bool,
 }
 
 /// An image that no server runs from, and whose host was removed.

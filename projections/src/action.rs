@@ -215,7 +215,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::ServersAsked
         | Kind::NetworkClassified
         | Kind::SlotsReset => return None,
-        Kind::PointMeasured | Kind::PointChecked | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
+        Kind::PointMeasured | Kind::RecoveryPointTested | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
             return None;
         }
         Kind::RequestNoted => ("request.run", &[]),
@@ -336,7 +336,7 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::Copy { .. } => "vps.copy",
             JobKind::Move { .. } => "vps.move",
             JobKind::Takeover { .. } => "vps.takeover",
-            JobKind::Drill { .. } => "vps.drill",
+            JobKind::RestoreTest { .. } => "vps.drill",
             JobKind::AddImage { .. } => "image.add",
             JobKind::Snapshot { .. } => "vps.snapshot",
             JobKind::Rollback { .. } => "vps.rollback",

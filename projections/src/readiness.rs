@@ -61,11 +61,11 @@ pub enum GapKind {
     /// Its backups would be lost with the cluster.
     BackupInside,
     /// Its backups are never restored and booted.
-    NotProven,
+    NotRestoreTested,
     /// A proof of its backups is late.
-    ProofLate,
+    RestoreTestLate,
     /// A proof has failed, or the repository with its backups is damaged.
-    ProofFailed,
+    RestoreTestFailed,
     /// There is neither a mail server nor a webhook.
     NoMailServer,
     /// No address gets mails about alerts.
@@ -100,9 +100,9 @@ impl GapKind {
             Self::NotBackedUp => "not_backed_up",
             Self::NoFreshBackup => "no_fresh_backup",
             Self::BackupInside => "backup_inside",
-            Self::NotProven => "not_proven",
-            Self::ProofLate => "proof_late",
-            Self::ProofFailed => "proof_failed",
+            Self::NotRestoreTested => "not_proven",
+            Self::RestoreTestLate => "proof_late",
+            Self::RestoreTestFailed => "proof_failed",
             Self::NoMailServer => "no_mail_server",
             Self::NoRecipient => "no_recipient",
             Self::MailUnproven => "mail_unproven",
@@ -168,7 +168,7 @@ pub struct BackedUp<'a> {
     /// Whether a site or a repository on another machine has a copy, and gets the next ones.
     pub is_outside: bool,
     /// What is wrong with their proofs.
-    pub proof_gap: Option<GapKind>,
+    pub restore_test_gap: Option<GapKind>,
 }
 
 /// Where alerts go.
@@ -274,7 +274,7 @@ impl<'a> Readiness<'a> {
             .chain(gaps_of_forwards(shown, &hosts))
             .chain(hosts.iter().flat_map(|host| beyond_hook_limits(shown.compute, host)))
             .chain(backups.iter().filter_map(|own| Some((gap_of_backups(shown, own)?, own.vps))))
-            .chain(backups.iter().filter_map(|own| Some((own.proof_gap?, own.vps))));
+            .chain(backups.iter().filter_map(|own| Some((own.restore_test_gap?, own.vps))));
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
         found.for_each(|(kind, vps)| by_kind.entry(kind).or_default().push(vps));
         by_kind.values_mut().for_each(|servers| {
@@ -457,7 +457,7 @@ fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
     BackedUp {
         vps,
         state,
-        proof_gap: gap_of_proofs(shown, vps),
+        restore_test_gap: gap_of_restore_tests(shown, vps),
         is_outside: shown.compute.points_of(vps.id).iter().rev().filter(is_outside).any(is_kept_up),
     }
 }
@@ -472,13 +472,13 @@ fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
     }
 }
 
-fn gap_of_proofs(Hosting { compute, now, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
-    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|own| !own.is_checked);
-    if compute.has_failed_proof(vps) {
-        Some(GapKind::ProofFailed)
-    } else if compute.proof_cycle().is_none() && vps.proofs.keys().any(is_unchecked) {
-        Some(GapKind::NotProven)
+fn gap_of_restore_tests(Hosting { compute, now, .. }: Hosting<'_>, vps: &Vps) -> Option<GapKind> {
+    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|own| !own.tests_each_backup);
+    if compute.has_failed_restore_test(vps) {
+        Some(GapKind::RestoreTestFailed)
+    } else if compute.restore_test_cycle().is_none() && vps.backup_tests.keys().any(is_unchecked) {
+        Some(GapKind::NotRestoreTested)
     } else {
-        compute.has_late_proof(vps, now).then_some(GapKind::ProofLate)
+        compute.has_late_restore_test(vps, now).then_some(GapKind::RestoreTestLate)
     }
 }

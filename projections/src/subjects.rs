@@ -265,7 +265,7 @@ impl<'a> Subjects<'a> {
             E::PacketsFiltered(event) => self.server(&event.subject),
             E::SipAnswered(event) => self.server(&event.subject),
             E::SnapshotRemoved(event) => self.server(&event.subject),
-            E::PointChecked(event) => self.server(&event.subject),
+            E::RecoveryPointTested(event) => self.server(&event.subject),
             E::WhereaboutsSet(event) => self.server(&event.subject),
             E::PowerAtSiteSet(event) => self.server(&event.subject),
             E::VolumeMeasured(event) => self.server(&event.subject),

@@ -77,7 +77,7 @@ impl Undo {
             | Kind::PhonesCounted
             | Kind::PointKept
             | Kind::PointMeasured
-            | Kind::PointChecked
+            | Kind::RecoveryPointTested
             | Kind::JobStarted
             | Kind::JobEnded
             | Kind::VpsEntered

@@ -82,7 +82,8 @@ pub enum JobKind {
         reason: String,
     },
     /// Start a recovery point or a backup in isolation, and remove that copy again.
-    Drill {
+    #[serde(rename = "Drill")]
+    RestoreTest {
         /// The recovery point or backup.
         point: PointId,
     },
@@ -166,7 +167,7 @@ impl JobKind {
             Self::Copy { .. } => "replicate",
             Self::Move { .. } => "move",
             Self::Takeover { .. } => "takeover",
-            Self::Drill { .. } => "drill",
+            Self::RestoreTest { .. } => "drill",
             Self::AddImage { .. } => "add_image",
             Self::Snapshot { .. } => "snapshot",
             Self::Rollback { .. } => "rollback",
@@ -217,7 +218,7 @@ impl JobStarted {
         subject.iter().for_each(|subject| subject.list_fields(out));
         at.list_fields(out);
         work.target().iter().for_each(|to| out.word("to", to.host));
-        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::Drill { point } =
+        if let JobKind::Takeover { point, .. } | JobKind::Restore { point, .. } | JobKind::RestoreTest { point } =
             work
         {
             out.word("point", point);

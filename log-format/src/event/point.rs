@@ -51,7 +51,7 @@ impl PointMeasured {
 
 /// A snapshot has passed or failed its check, a test boot without a network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PointChecked {
+pub struct RecoveryPointTested {
     /// The virtual server from which the snapshot was taken.
     pub subject: Subject,
     /// The snapshot.
@@ -64,7 +64,7 @@ pub struct PointChecked {
     pub problem: Option<Problem>,
 }
 
-impl PointChecked {
+impl RecoveryPointTested {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { subject, point, host, keeper, problem } = self;
         subject.list_fields(out);

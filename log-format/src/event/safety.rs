@@ -141,7 +141,8 @@ pub struct Defaults {
     pub backup: BackupTo,
     /// The minutes between two test boots of a server's backups; `None`: there are none, and no
     /// repository is checked.
-    pub proof_minutes: Option<u16>,
+    #[serde(rename = "proof_minutes")]
+    pub restore_test_minutes: Option<u16>,
 }
 
 impl Defaults {
@@ -152,12 +153,12 @@ impl Defaults {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
         backup: BackupTo::Default,
-        proof_minutes: Some(30 * 1_440),
+        restore_test_minutes: Some(30 * 1_440),
     };
 
     /// How often backups are proven.
-    pub fn prove_every(&self) -> CopyEvery {
-        self.proof_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
+    pub fn restore_test_every(&self) -> CopyEvery {
+        self.restore_test_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
     }
 
     /// How often servers are copied.
@@ -178,7 +179,7 @@ impl DefaultsSet {
         out.word("copy_every", self.defaults.copy_every());
         out.word("failover", self.defaults.failover.name());
         out.string("backup", &self.defaults.backup.to_string());
-        out.word("prove_every", self.defaults.prove_every());
+        out.word("prove_every", self.defaults.restore_test_every());
     }
 }
 

@@ -127,7 +127,8 @@ pub struct Dataset {
     /// Which backups stay.
     pub retention: Retention,
     /// Whether each new backup is checked by a test boot without a network.
-    pub is_checked: bool,
+    #[serde(rename = "is_checked")]
+    pub tests_each_backup: bool,
 }
 
 /// A dataset was added or changed.
@@ -139,7 +140,7 @@ pub struct DatasetDefined {
 
 impl DatasetDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Dataset { name, place, retention, is_checked } = &self.dataset;
+        let Dataset { name, place, retention, tests_each_backup } = &self.dataset;
         out.string("name", name);
         place.list_fields(out);
         if retention.keeps_recent() {
@@ -149,7 +150,7 @@ impl DatasetDefined {
         out.word("keep_daily", retention.daily);
         out.word("keep_weekly", retention.weekly);
         out.word("keep_monthly", retention.monthly);
-        out.word("checked", is_checked);
+        out.word("checked", tests_each_backup);
     }
 }
 

@@ -453,7 +453,7 @@ events! {
         /// A host has counted the data of a snapshot.
         0x0c1c PointMeasured(PointMeasured), schema 1, Control, level 5;
         /// A snapshot has passed or failed its check.
-        0x0c1d PointChecked(PointChecked), schema 1, Control, level 5;
+        0x0c1d RecoveryPointTested(RecoveryPointTested) as "PointChecked", schema 1, Control, level 5;
         /// A schedule goes on from a time on the leader's clock.
         0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
         /// A user was let into a virtual server.

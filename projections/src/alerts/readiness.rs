@@ -34,12 +34,12 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::HookLimit
         | GapKind::Held => AlertKind::WouldNotSurvive,
         GapKind::Misplaced => AlertKind::Misplaced,
-        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotProven => {
+        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotRestoreTested => {
             AlertKind::BackupsLacking
         }
-        GapKind::ProofLate => AlertKind::ProofLate,
+        GapKind::RestoreTestLate => AlertKind::ProofLate,
         // The server or the repository has an alert.
-        GapKind::ProofFailed => return None,
+        GapKind::RestoreTestFailed => return None,
         GapKind::NoMailServer | GapKind::NoRecipient => AlertKind::AlertsReachNobody,
         // The first mail of any kind proves the server, and one that fails has an alert.
         GapKind::MailUnproven | GapKind::WebhookUnproven => return None,

@@ -3,7 +3,7 @@
 use engine_protocol::bytes_in_words;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, PointChecked, PointLost, PoolJudged,
+    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, RecoveryPointTested, PointLost, PoolJudged,
     SnapshotPurpose, Text,
 };
 use log_format::time::Timestamp;
@@ -49,7 +49,7 @@ impl Writer<'_> {
         match &**event {
             ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
-            ComputeEvent::PointChecked(checked) => Some(self.check_result_mail(checked, at)),
+            ComputeEvent::RecoveryPointTested(checked) => Some(self.restore_test_mail(checked, at)),
             ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
             ComputeEvent::PhonesCounted(counted) => self.takeovers_mail(counted.job, at),
             ComputeEvent::OutageEnded(ended) => self.takeovers_mail(ended.outage.job?, at),
@@ -81,9 +81,9 @@ impl Writer<'_> {
             .link("Open the console", self.url("/storage"))
     }
 
-    fn check_result_mail(
+    fn restore_test_mail(
         &self,
-        PointChecked { subject, point, host, keeper, problem }: &PointChecked,
+        RecoveryPointTested { subject, point, host, keeper, problem }: &RecoveryPointTested,
         at: Timestamp,
     ) -> RenderedMail {
         let (title, what, page) = purpose_words_and_page(keeper);

@@ -4,14 +4,14 @@ use engine_protocol::{Arrival, Ask, EngineRequest, NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, ServiceCheck, VpsSpec};
 
-use super::servers::{Action, drill_copy_fence, fence, run_config};
+use super::servers::{Action, restore_test_copy_fence, fence, run_config};
 use crate::decide::{Compute, Job, Vps};
 
 pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
     let vps = compute.vps(job.vps()?)?;
     // A question to a machine changes its port, so only one that has a check gets it.
     let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
-    let ask = question_of(compute, vps, compute.check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
+    let ask = question_of(compute, vps, compute.health_check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
     Some(Action::Probed(vps.id, ask, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
 }
 
@@ -38,9 +38,9 @@ pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     let mut definition = test_boot_config(compute, &profile, &job.at.pool);
     definition.expects_sip =
         point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
-    let check = compute.check_of_copy(job.vps()?, &profile);
+    let check = compute.health_check_of_copy(job.vps()?, &profile);
     definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
-    Some(EngineRequest::TestBoot(drill_copy_fence(job), definition))
+    Some(EngineRequest::TestBoot(restore_test_copy_fence(job), definition))
 }
 
 /// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a

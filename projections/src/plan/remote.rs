@@ -5,7 +5,7 @@ use log_format::event::{Destination, JobKind, Step, StoreKind};
 use log_format::ids::PointId;
 
 use super::manifests::Manifests;
-use super::servers::{drill_copy_fence, fence};
+use super::servers::{restore_test_copy_fence, fence};
 use crate::decide::{Compute, Job};
 
 /// The work of one step outside the cluster.
@@ -104,8 +104,8 @@ fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryR
             point: job.source_point()?,
         })
     } else {
-        let is_drill = matches!(job.work, JobKind::Drill { .. });
-        let fence = if is_drill { drill_copy_fence(job) } else { fence(compute, job.vps()?)? };
+        let is_restore_test = matches!(job.work, JobKind::RestoreTest { .. });
+        let fence = if is_restore_test { restore_test_copy_fence(job) } else { fence(compute, job.vps()?)? };
         let point = job.source_point().filter(|_| step == Step::MakeVolume)?;
         Some(RepositoryRequest::Restore {
             fence,

@@ -268,7 +268,7 @@ pub fn expected_transfer(
 /// How urgent the heavy steps of a task are. A routine copy has no task.
 pub fn priority_of(compute: &Compute, job: JobId) -> Priority {
     let is_spare =
-        |job: &Job| matches!(job.work, JobKind::Copy { .. } | JobKind::Drill { .. } | JobKind::Tidy(_));
+        |job: &Job| matches!(job.work, JobKind::Copy { .. } | JobKind::RestoreTest { .. } | JobKind::Tidy(_));
     if compute.job(job).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
 }
 
@@ -455,7 +455,7 @@ fn shared_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
         (Step::Fence, work) => {
             EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
         }
-        (Step::Attach, JobKind::Drill { .. }) => shared::attach_for(compute, job, drill_copy_fence(job))?,
+        (Step::Attach, JobKind::RestoreTest { .. }) => shared::attach_for(compute, job, restore_test_copy_fence(job))?,
         (Step::Attach, _) => shared::attach_for(compute, job, own()?)?,
         (Step::Detach, _) => shared::detach(own()?, &job.at),
         _ => return None,
@@ -588,8 +588,8 @@ pub(super) fn fence(compute: &Compute, vps: VpsId) -> Option<Fence> {
     Some(Fence { vps, epoch: compute.vps(vps)?.epoch })
 }
 
-pub(super) const fn drill_copy_fence(job: &Job) -> Fence {
-    Fence { vps: job.drill_copy_id(), epoch: Epoch::new(1) }
+pub(super) const fn restore_test_copy_fence(job: &Job) -> Fence {
+    Fence { vps: job.restore_test_copy_id(), epoch: Epoch::new(1) }
 }
 
 fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
@@ -608,7 +608,7 @@ fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
         JobKind::Move { .. } => (fence, from(job.last_point()), None),
         JobKind::Takeover { .. } if job.has_sent_last_changes() => (fence, from(job.last_point()), None),
         JobKind::Restore { point, .. } | JobKind::Takeover { point, .. } => (fence, from(*point), None),
-        JobKind::Drill { point } => (drill_copy_fence(job), from(*point), None),
+        JobKind::RestoreTest { point } => (restore_test_copy_fence(job), from(*point), None),
         JobKind::MakePool { .. }
         | JobKind::ChangePool(_)
         | JobKind::Delete

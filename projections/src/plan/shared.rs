@@ -9,18 +9,18 @@ use crate::decide::{Compute, Job, Vps};
 fn attachment(fence: Fence, place: &PoolRef, profile: &VpsSpec) -> Attachment {
     let (pool, disk_bytes) =
         (place.pool.clone(), VpsOption::disk_bytes(&profile.options).copied().unwrap_or(0));
-    Attachment { fence, pool, engine: profile.engine, disk_bytes, is_new: false, is_drill: false }
+    Attachment { fence, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
 }
 
 /// The request of a job's step `Attach`, for the server or the drill's copy with this fence.
 pub(super) fn attach_for(compute: &Compute, job: &Job, fence: Fence) -> Option<EngineRequest> {
-    let is_drill = matches!(job.work, JobKind::Drill { .. });
-    let booted = compute.point_booted_by(job).filter(|_| is_drill);
+    let is_restore_test = matches!(job.work, JobKind::RestoreTest { .. });
+    let booted = compute.point_booted_by(job).filter(|_| is_restore_test);
     let profile = booted.map(|point| &point.profile).or(job.profile.as_ref())?;
     let usual = attachment(fence, job.work.target().unwrap_or(&job.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
         is_new: !job.keeps_volume(),
-        is_drill,
+        is_restore_test,
         ..usual
     })))
 }

@@ -375,7 +375,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "The defaults are: replication {every}, failover {failover}, backups {backups}, restore \
                  tests {}.",
-                set.defaults.prove_every()
+                set.defaults.restore_test_every()
             )
         }
         ComputeEvent::ChoicesFound(_) => {
@@ -671,7 +671,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 bytes_in_words(measured.bytes)
             )
         }
-        ComputeEvent::PointChecked(checked) => match (&checked.problem, named(&checked.subject.name)) {
+        ComputeEvent::RecoveryPointTested(checked) => match (&checked.problem, named(&checked.subject.name)) {
             (Some(problem), name) => {
                 format!("A restore test of {name} failed: {}.", named(&problem.detail))
             }
@@ -816,7 +816,7 @@ fn describe_job_start(
         JobKind::Move { to } => format!("move {name} to {}", host(to.host)),
         JobKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
         JobKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
-        JobKind::Drill { .. } => format!("run a restore test of {name}"),
+        JobKind::RestoreTest { .. } => format!("run a restore test of {name}"),
         JobKind::AddImage { name, .. } => format!("add the image {}", named(name)),
         JobKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
         JobKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),

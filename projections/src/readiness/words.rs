@@ -38,9 +38,9 @@ impl GapKind {
             Self::NotBackedUp => "not backed up",
             Self::NoFreshBackup => "no fresh backup",
             Self::BackupInside => "all backups are inside the cluster",
-            Self::NotProven => "the backups get no restore test",
-            Self::ProofLate => "the restore test or the repository check is late",
-            Self::ProofFailed => "a backup has failed its restore test, or its repository is damaged",
+            Self::NotRestoreTested => "the backups get no restore test",
+            Self::RestoreTestLate => "the restore test or the repository check is late",
+            Self::RestoreTestFailed => "a backup has failed its restore test, or its repository is damaged",
             Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
             Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
             Self::MailUnproven => "the mail server has accepted no mail yet, or none since one failed",
@@ -119,8 +119,8 @@ impl Gap<'_> {
             GapKind::NotBackedUp => self.back_up_in(name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
             GapKind::BackupInside => self.back_up_in(name, outside),
-            GapKind::NotProven => "readiness defaults --prove-every 30d".to_owned(),
-            GapKind::ProofLate | GapKind::ProofFailed => self.prove(compute, name),
+            GapKind::NotRestoreTested => "readiness defaults --prove-every 30d".to_owned(),
+            GapKind::RestoreTestLate | GapKind::RestoreTestFailed => self.restore_test_command(compute, name),
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
             GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
             GapKind::MailUnproven => "mail test".to_owned(),
@@ -152,13 +152,13 @@ impl Gap<'_> {
         }
     }
 
-    fn prove(&self, compute: &Compute, name: &str) -> String {
+    fn restore_test_command(&self, compute: &Compute, name: &str) -> String {
         let has_trouble = |dataset: &&String| {
             compute
                 .repository(dataset)
                 .is_some_and(|own| own.checks.damage().or(own.problem.as_ref()).is_some())
         };
-        let dataset = self.servers.iter().flat_map(|vps| vps.proofs.keys()).find(has_trouble);
+        let dataset = self.servers.iter().flat_map(|vps| vps.backup_tests.keys()).find(has_trouble);
         dataset.map_or_else(
             || format!("backup check {name}"),
             |dataset| format!("backup dataset check {dataset}"),

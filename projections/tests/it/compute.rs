@@ -422,7 +422,7 @@ fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
     let schedule =
         Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
     [
-        ComputeCommand::AddDataset(Dataset { name, place, retention, is_checked }),
+        ComputeCommand::AddDataset(Dataset { name, place, retention, tests_each_backup: is_checked }),
         ComputeCommand::add_schedule(schedule),
     ]
 }

@@ -132,7 +132,7 @@ impl Checks {
             | Kind::ChangePool(_)
             | Kind::AdoptPool(_)
             | Kind::Tidy(_)
-            | Kind::Drill { .. }
+            | Kind::RestoreTest { .. }
             | Kind::AddImage { .. }
             | Kind::Stop { .. }
             | Kind::Update { .. }

@@ -48,7 +48,7 @@ enum Kind {
     /// The same, and no person acts.
     Failover,
     RestartWhenIdle,
-    Drill,
+    RestoreTest,
     Snapshot,
     Restart,
     /// To a snapshot in the server's own pool.
@@ -76,7 +76,7 @@ const KINDS: [Kind; 21] = [
     Kind::ForcedTakeover,
     Kind::Failover,
     Kind::RestartWhenIdle,
-    Kind::Drill,
+    Kind::RestoreTest,
     Kind::Snapshot,
     Kind::Restart,
     Kind::Rollback,
@@ -262,7 +262,7 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
         Kind::RestartWhenIdle => ComputeCommand::WhenIdle(vps, IdleWork::Restart, 600),
-        Kind::Drill => ComputeCommand::Drill(vps, STANDBY),
+        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost(vps, STANDBY),
         Kind::Snapshot => ComputeCommand::Snapshot(vps, name),
         Kind::Restart => ComputeCommand::Restart(vps),
         Kind::Rollback => {

@@ -38,7 +38,7 @@ pub(super) fn dataset(host: HostId) -> Dataset {
         name: DATASET.to_owned(),
         place: PoolRef { host, pool: POOL.to_owned() },
         retention: Retention { last: 1, daily: 0, weekly: 0, monthly: 0 },
-        is_checked: false,
+        tests_each_backup: false,
     }
 }
 
@@ -84,7 +84,7 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
         failover: Some(if prng.chance(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
         backup: prng.pick(&datasets).cloned().filter(|_| prng.chance(600)),
-        prove_every: Some(CopyEvery::Minutes(1)),
+        restore_test_every: Some(CopyEvery::Minutes(1)),
     }
 }
 
@@ -184,13 +184,13 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     Some(match prng.below(46) {
         0..=6 => ComputeCommand::Run(plan),
         7..=8 if state.dataset(DATASET).is_none() => {
-            ComputeCommand::AddDataset(Dataset { is_checked: prng.chance(500), ..dataset(host) })
+            ComputeCommand::AddDataset(Dataset { tests_each_backup: prng.chance(500), ..dataset(host) })
         }
         7..=8 => enabled("backup", Destination::Dataset(DATASET.to_owned()))?,
         9 if prng.chance(300) => ComputeCommand::RemoveSchedule(plan),
         9 => pool(host),
         10 => ComputeCommand::RemovePoint(point?),
-        11 => ComputeCommand::Check(point?),
+        11 => ComputeCommand::RestoreTest(point?),
         12 if has_room => ComputeCommand::Restore {
             with_trunks: false,
             point: point?,
@@ -247,7 +247,7 @@ fn about(prng: &mut Prng, state: &Compute, vps: &Vps, host: HostId) -> Option<Co
             ComputeCommand::WhenIdle(vps.id, *prng.pick(&works)?, 20)
         }
         12 => ComputeCommand::Move(vps.id, None),
-        13 => ComputeCommand::Drill(vps.id, replica?.0),
+        13 => ComputeCommand::RestoreTestOnHost(vps.id, replica?.0),
         14 if prng.chance(500) => ComputeCommand::Restart(vps.id),
         14 => ComputeCommand::Snapshot(vps.id, name(prng)),
         15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(vps.id))?.id),

@@ -186,7 +186,7 @@ impl Cluster {
             name: "vault".to_owned(),
             place,
             retention,
-            is_checked: false,
+            tests_each_backup: false,
         }))?;
         let backup = Some(BackupTo::Dataset("vault".to_owned()));
         self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;

@@ -96,7 +96,7 @@ fn print_answer(answer: &Readiness) {
     println!("");
     print_name_value_rows(&[
         ("backups", backups_in_words(&answer.backups)),
-        ("tested", proofs_in_words(&answer.backups)),
+        ("tested", restore_tests_text(&answer.backups)),
         ("alerts", alerts_in_words(&answer.alerts)),
         ("defaults", defaults_in_words(&answer.defaults)),
     ]);
@@ -138,7 +138,7 @@ fn backups_in_words(BackupReadiness { fresh, late, no_backup, outside, .. }: &Ba
     }
 }
 
-fn proofs_in_words(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
+fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
     let proven = Vec::from_iter(proofs.iter().filter_map(|own| Some((own.proven_at.as_ref()?, &own.name))));
     match proven.iter().min_by_key(|(at, _)| &at.0) {
         _ if proofs.is_empty() => String::new(),

@@ -87,7 +87,7 @@ fn failover(table: &mut Table) {
 fn backups(table: &mut Table) {
     let defaults = Defaults::SAFE;
     let dataset = defaults.backup.dataset().map_or("none", String::as_str);
-    let test_interval = minutes(defaults.proof_minutes);
+    let test_interval = minutes(defaults.restore_test_minutes);
     let retention = Retention::BY_TIME;
     let keeps_recent = on_or_off(retention.keeps_recent());
     table.area = "Backups";

@@ -91,7 +91,7 @@ impl Service {
             engine,
             disk_bytes,
             is_new: false,
-            is_drill: false,
+            is_restore_test: false,
         })
     }
 

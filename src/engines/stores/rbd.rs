@@ -47,7 +47,8 @@ struct Record {
     opened_in: Epoch,
     engine: EngineKind,
     bytes: u64,
-    is_drill: bool,
+    #[serde(rename = "is_drill")]
+    is_restore_test: bool,
     stage: Stage,
 }
 
@@ -187,7 +188,7 @@ impl SharedPool {
     /// Makes an image this host's, and connects it. A guest that runs is ended if another host may
     /// have written meanwhile. Without one, the image grows if it needs to.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
-        let Attachment { fence: Fence { vps, epoch }, engine, disk_bytes, is_new, is_drill, .. } = *wanted;
+        let Attachment { fence: Fence { vps, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
         let (_lock, claims, device) = (self.lock(vps)?, self.claims(vps), self.device(vps));
         self.finish_removal(vps)?;
         let (bytes, stage) = (
@@ -195,7 +196,7 @@ impl SharedPool {
             if is_new { Stage::New } else { Stage::Used },
         );
         let opened_in = self.record(vps)?.map_or(epoch, |old| old.opened_in);
-        let mut record = Record { epoch, opened_in, engine, bytes, is_drill, stage };
+        let mut record = Record { epoch, opened_in, engine, bytes, is_restore_test, stage };
         self.save(vps, record)?;
         if device.mounted().is_some() {
             let entries = claims.claim(epoch)?;
@@ -225,7 +226,7 @@ impl SharedPool {
         let kept = wanted.engine.zip(self.ceph.size(&self.device(vps).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
         let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
-        self.save(vps, Record { epoch, opened_in: epoch, engine, bytes, is_drill: false, stage })?;
+        self.save(vps, Record { epoch, opened_in: epoch, engine, bytes, is_restore_test: false, stage })?;
         self.finish_removal(vps).and_then(|()| kept.map(|_| self.connect(vps)).transpose())
     }
 

@@ -54,7 +54,7 @@ impl ComputeView<'_> {
             age_seconds: self.now.since(point.taken_at).as_secs(),
             age_unknown: self.is_in_the_future(point),
             size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
-            check: self.point_check(point),
+            check: self.restore_test_result(point),
             outdated: self.compute.is_outdated(point)
                 && matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
             unseen: self.compute.is_unseen(point),
@@ -62,10 +62,10 @@ impl ComputeView<'_> {
     }
 
     /// The state of a point's last test boot; `None` if the point was never checked.
-    pub(super) fn point_check(self, point: &event::Point) -> Option<PointCheck> {
-        let last = self.compute.check_of(point);
+    pub(super) fn restore_test_result(self, point: &event::Point) -> Option<PointCheck> {
+        let last = self.compute.restore_test_of(point);
         let state = match last {
-            _ if self.compute.is_being_checked(point.id)
+            _ if self.compute.is_being_tested(point.id)
                 && !matches!(point.keeper, SnapshotPurpose::Base(_)) =>
             {
                 CheckState::Running
@@ -84,7 +84,7 @@ impl ComputeView<'_> {
     pub(super) fn newest_backup(self, vps: &Vps) -> Option<VpsBackup> {
         let newest = self.backups(vps).next_back()?;
         let check =
-            self.backups(vps).filter_map(|point| self.compute.check_of(point)).max_by_key(|check| check.at);
+            self.backups(vps).filter_map(|point| self.compute.restore_test_of(point)).max_by_key(|check| check.at);
         Some(VpsBackup {
             taken_at: newest.taken_at.into(),
             checked_at: check.map(|check| check.at.into()),

@@ -32,7 +32,7 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
         copy_every: defaults.copy_every().to_string(),
         failover: defaults.failover.name().into(),
         backup: defaults.backup.dataset().cloned(),
-        prove_every: defaults.prove_every().to_string(),
+        prove_every: defaults.restore_test_every().to_string(),
     }
 }
 
@@ -81,7 +81,7 @@ impl ComputeView<'_> {
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
         let proof = |own: &BackedUp<'_>| ServerProof {
             name: own.vps.profile.name.clone(),
-            proven_at: own.vps.proven_at().map(Time::from),
+            proven_at: own.vps.backup_tested_at().map(Time::from),
         };
         let mut proofs =
             Vec::from_iter(backups.iter().filter(|own| own.state != BackupState::None).map(proof));
@@ -92,7 +92,7 @@ impl ComputeView<'_> {
             backups: BackupReadiness {
                 ok: backups
                     .iter()
-                    .all(|own| own.state == BackupState::Fresh && own.is_outside && own.proof_gap.is_none()),
+                    .all(|own| own.state == BackupState::Fresh && own.is_outside && own.restore_test_gap.is_none()),
                 fresh: those(|own| own.state == BackupState::Fresh),
                 late: those(|own| own.state == BackupState::Late),
                 no_backup: those(|own| own.state == BackupState::None),
@@ -186,8 +186,8 @@ impl ComputeView<'_> {
         };
         let proofs = |gains: bool| {
             let is_so =
-                after.proof_minutes.is_some() == gains && self.compute.proof_cycle().is_some() != gains;
-            names(servers.iter().map(|(vps, _)| *vps).filter(|vps| is_so && !vps.proofs.is_empty()))
+                after.restore_test_minutes.is_some() == gains && self.compute.restore_test_cycle().is_some() != gains;
+            names(servers.iter().map(|(vps, _)| *vps).filter(|vps| is_so && !vps.backup_tests.is_empty()))
         };
         DefaultsEffect {
             log_index: None,
@@ -234,7 +234,7 @@ impl ComputeView<'_> {
                 .or(mode)
                 .map(|mode| mode.name().into()),
             backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
-            backup_proven_at: vps.proven_at().map(Time::from),
+            backup_proven_at: vps.backup_tested_at().map(Time::from),
         }
     }
 }

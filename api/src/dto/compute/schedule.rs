@@ -142,7 +142,7 @@ impl ComputeView<'_> {
         let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Copies run side by side, and the largest one says most about the link.
         let live = live.max_by_key(|(bytes, _)| *bytes);
-        let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::Drill { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
+        let is_check_of_run = |job: &&Job| matches!(job.work, JobKind::RestoreTest { point } if run.jobs.iter().any(|maker| maker.get() == point.get()));
         Run {
             id: run.id.to_string(),
             state: run.state().name().into(),
@@ -158,7 +158,7 @@ impl ComputeView<'_> {
             failed: run.tally.failed,
             waiting: run.waiting.len(),
             checking: self.compute.open_jobs().filter(is_check_of_run).count(),
-            failed_checks: run.tally.failed_checks,
+            failed_checks: run.tally.failed_restore_tests,
         }
     }
 
@@ -173,7 +173,7 @@ impl ComputeView<'_> {
             keep_daily: dataset.retention.daily,
             keep_weekly: dataset.retention.weekly,
             keep_monthly: dataset.retention.monthly,
-            check: dataset.is_checked,
+            check: dataset.tests_each_backup,
             backups: self.compute.points().filter(|point| point.keeper == keeper).count(),
             repository: self.compute.repository(&dataset.name).map(|state| DatasetRepository {
                 location: escape_for_display(&state.repository.location),
@@ -183,7 +183,7 @@ impl ComputeView<'_> {
                 problem: state.problem.as_ref().map(vps_problem),
                 never_delete: state.never_deletes,
                 refuses_removal: state.refuses_removal,
-                verified_at: state.checks.proofs.proven_at.map(Time::from),
+                verified_at: state.checks.times.passed_at.map(Time::from),
                 damage: state.checks.damage().map(vps_problem),
             }),
         }

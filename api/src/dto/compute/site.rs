@@ -104,7 +104,7 @@ impl<'a> ComputeView<'a> {
             points: Some(points().count()),
             taken_over: here.is_some(),
             running_as: here.map(|vps| vps.profile.name.clone()),
-            check: points().rev().find_map(|point| self.point_check(point)),
+            check: points().rev().find_map(|point| self.restore_test_result(point)),
             at_source: told.map(|told| told.state.name().into()),
             customer: told.and_then(|told| told.settings.as_ref()).map(|own| own.customer.clone()),
         }
@@ -137,7 +137,7 @@ impl<'a> ComputeView<'a> {
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: Time::from(*until),
-            check: self.point_check(point).map(|check| check.state),
+            check: self.restore_test_result(point).map(|check| check.state),
         });
         let (quota_bytes, used_bytes) = (terms.quota_bytes, self.compute.bytes_of_source(source));
         SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }

@@ -101,7 +101,7 @@ impl<'a> ComputeView<'a> {
             pause_ms: job.arrival().filter(|millis| *millis != 0),
             answers_sip: job.output_of(Step::Try).map(Output::has_answered),
             answers_strangers: answers_unknown_sources(job).filter(|_| self.compute.knows_phones_way()),
-            check: self.point_made_by(job).and_then(|point| self.point_check(point)),
+            check: self.point_made_by(job).and_then(|point| self.restore_test_result(point)),
             mac_held_by: job.mac_held_by.clone(),
             problem: failure.map(vps_problem),
             by: actor_name(&job.by),

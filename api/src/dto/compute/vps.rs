@@ -116,7 +116,7 @@ impl ComputeView<'_> {
             recovery: self.recovery_status(vps),
             backup: self.newest_backup(vps),
             exposure: self.exposure(vps),
-            drilled_at: vps.drilled_at.map(Time::from),
+            drilled_at: vps.replica_tested_at.map(Time::from),
             task: self.newest_task(vps),
             created_at: vps.created_at.into(),
             ..Vps::default()

@@ -90,7 +90,7 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
     let retention = retention_in(&form)?;
     let place = PoolRef { host, pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)) };
-    let dataset = Dataset { name: form.name, place, retention, is_checked: form.check };
+    let dataset = Dataset { name: form.name, place, retention, tests_each_backup: form.check };
     let PostDataset { restic, password, variables, with_state, never_delete, .. } = form;
     if let Some(location) = restic {
         let variables = variables.unwrap_or_default();
@@ -202,7 +202,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
 
 async fn check_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    call.submit_task(ComputeCommand::Check(point)).await
+    call.submit_task(ComputeCommand::RestoreTest(point)).await
 }
 
 async fn remove_point(mut call: Call) -> Result<Response, ApiError> {

@@ -61,7 +61,7 @@ fn parse_change(
             .map(|typed| parse_choice("failover", typed.as_str(), &modes, FailoverMode::name))
             .transpose()?,
         backup: backup.as_deref().map(BackupTo::parse),
-        prove_every: prove_every.as_deref().map(cycle).transpose()?,
+        restore_test_every: prove_every.as_deref().map(cycle).transpose()?,
     })
 }
 

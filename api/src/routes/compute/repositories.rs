@@ -90,7 +90,7 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
         monthly: form.keep_monthly.unwrap_or(before.retention.monthly),
     };
     let place = PoolRef { host, pool: form.pool.clone().unwrap_or(usual_pool) };
-    Ok(Dataset { name: before.name, place, retention, is_checked: form.check.unwrap_or(before.is_checked) })
+    Ok(Dataset { name: before.name, place, retention, tests_each_backup: form.check.unwrap_or(before.tests_each_backup) })
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {

@@ -122,5 +122,5 @@ async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> 
     let vps = call.vps().await?;
     let PostVpsTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.submit_task(ComputeCommand::Drill(vps, to)).await
+    call.submit_task(ComputeCommand::RestoreTestOnHost(vps, to)).await
 }

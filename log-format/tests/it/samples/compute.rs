@@ -187,7 +187,7 @@ fn works() -> Vec<Event> {
         JobKind::Copy { run: RUN, to: place(2), keeper, limit_mbps: Some(100) },
         JobKind::Move { to: place(2) },
         JobKind::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
-        JobKind::Drill { point: POINT },
+        JobKind::RestoreTest { point: POINT },
     ];
     let started =
         |work| JobStarted { job: JOB, subject: Some(subject()), at: place(1), work, by: Actor::System };
@@ -248,7 +248,7 @@ fn schedules() -> Vec<Event> {
     };
     let retention = Retention { last: 3, daily: 7, weekly: 4, monthly: 12 };
     vec![
-        DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, is_checked: true } }
+        DatasetDefined { dataset: Dataset { name: name(), place: place(2), retention, tests_each_backup: true } }
             .into(),
         DatasetRemoved { name: name() }.into(),
         defined(Destination::Host(HostId::new(2), 2), Selection::Listed(vec![VPS])),
@@ -281,7 +281,7 @@ fn findings() -> Vec<Event> {
         PointLost { subject: subject(), point: POINT, place: place(2), keeper: keeper(), taken_at: AT }
             .into(),
         PointMeasured { point: POINT, bytes: 541 << 20 }.into(),
-        PointChecked { subject: subject(), point: POINT, host, keeper: keeper(), problem: Some(problem) }
+        RecoveryPointTested { subject: subject(), point: POINT, host, keeper: keeper(), problem: Some(problem) }
             .into(),
         SlotsReset { schedule: "offsite".to_owned(), after: AT, first: Some(AT) }.into(),
     ];

@@ -225,7 +225,7 @@ pub struct DefaultsChange {
     /// Where servers are backed up.
     pub backup: Option<BackupTo>,
     /// How often their backups are proven.
-    pub prove_every: Option<CopyEvery>,
+    pub restore_test_every: Option<CopyEvery>,
 }
 
 /// What a host has found or done in a routine copy.
@@ -434,9 +434,9 @@ pub enum ComputeCommand {
         reason: String,
     },
     /// Test-boot a server's newest recovery point on this host, without a network.
-    Drill(VpsId, HostId),
+    RestoreTestOnHost(VpsId, HostId),
     /// Test-boot a backup or a recovery point, without a network.
-    Check(PointId),
+    RestoreTest(PointId),
     /// Remove a backup or a recovery point from every pool that has it.
     RemovePoint(PointId),
     /// Undo a job that has not ended.

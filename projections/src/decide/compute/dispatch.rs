@@ -118,8 +118,8 @@ fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
         ComputeCommand::Takeover { vps, to, point, is_forced, reason } => {
             rules.take_over(vps, (to, point), is_forced, reason)
         }
-        ComputeCommand::Drill(vps, host) => rules.drill(vps, host),
-        ComputeCommand::Check(point) => rules.check(point),
+        ComputeCommand::RestoreTestOnHost(vps, host) => rules.restore_test_on_host(vps, host),
+        ComputeCommand::RestoreTest(point) => rules.restore_test(point),
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Batch(asked) => rules.decide_for_batch(asked),
         ComputeCommand::Certificate(asked) => rules.decide_for_certificate(asked),

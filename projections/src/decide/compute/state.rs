@@ -105,9 +105,11 @@ pub struct Vps {
     /// How the server's last stop went.
     pub last_stop: Option<Stop>,
     /// When a test boot of one of the server's copies last passed.
-    pub drilled_at: Option<Timestamp>,
+    #[serde(rename = "drilled_at")]
+    pub replica_tested_at: Option<Timestamp>,
     /// The test boots of its backups, for each dataset that has one.
-    pub proofs: BTreeMap<String, copies::Proofs>,
+    #[serde(rename = "proofs")]
+    pub backup_tests: BTreeMap<String, copies::TestTimes>,
     /// The server from which this one was restored, and whether it ever had schedules and copies.
     pub(super) history: History,
     /// Since when the server may run without a lease although it is replicated.
@@ -370,7 +372,8 @@ pub struct Compute {
     /// Whether 0.2.0 or a later version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
     /// When the defaults got their present time between two proofs.
-    pub(super) proof_cycle_set_at: Timestamp,
+    #[serde(rename = "proof_cycle_set_at")]
+    pub(super) restore_test_cycle_set_at: Timestamp,
     /// Until when each host rests after a test boot.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,

@@ -247,7 +247,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::PointKept
         | Kind::PointLost
         | Kind::PointMeasured
-        | Kind::PointChecked
+        | Kind::RecoveryPointTested
         | Kind::SpentPointsRemoved
         | Kind::ImageDefined
         | Kind::ImageUnpacked

@@ -72,7 +72,7 @@ impl<'a> Hosting<'a> {
                     self.host_name(host)
                 )
             }
-            ProtectionGap::CheckFailed(point, problem) => {
+            ProtectionGap::RestoreTestFailed(point, problem) => {
                 let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
                     "backup"
                 } else {

@@ -66,7 +66,7 @@ impl Cluster {
             1 => {
                 targets.push(Destination::Dataset(name.clone()));
                 let place = main_pool(prng.pick(&[ONE, TWO, THREE]));
-                let dataset = Dataset { name, place, retention: last(1), is_checked: false };
+                let dataset = Dataset { name, place, retention: last(1), tests_each_backup: false };
                 self.grant(ComputeCommand::AddDataset(dataset));
             }
             2 => {

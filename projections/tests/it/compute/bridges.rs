@@ -80,7 +80,7 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     }
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
-    cluster.complete(ComputeCommand::Drill(cluster.pbx, TWO));
+    cluster.complete(ComputeCommand::RestoreTestOnHost(cluster.pbx, TWO));
     cluster.see(&[Other, Own, Other]);
     cluster.refuse(cluster.takeover(false), "bridge_missing", "that Palisade made");
     cluster.see(&[Other; 3]);

@@ -165,8 +165,8 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
             is_forced: true,
             reason: text("fire"),
         },
-        ComputeCommand::Drill(VPS, TWO),
-        ComputeCommand::Check(POINT),
+        ComputeCommand::RestoreTestOnHost(VPS, TWO),
+        ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
         ComputeCommand::Cancel(JOB),
         ComputeCommand::add_schedule(geo(2)),
@@ -284,7 +284,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         is_on: true,
     });
     let dataset =
-        Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), is_checked: true };
+        Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), tests_each_backup: true };
     let repository = Repository { location: text("/srv/restic"), secrets: sealed(), keeps_state: true };
     let (id, terms) =
         (PairingId::new([6; 16]), SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) });
@@ -413,7 +413,7 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::SetBillingZone(text("UTC")),
             ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
             ComputeCommand::SetDefaults(DefaultsChange {
-                prove_every: Some(CopyEvery::Off),
+                restore_test_every: Some(CopyEvery::Off),
                 copy_every: Some(CopyEvery::Minutes(5)),
                 failover: Some(FailoverMode::Automatic),
                 backup: Some(BackupTo::Off),
@@ -445,7 +445,7 @@ fn commands() -> Vec<ComputeCommand> {
                 name: text("vault"),
                 place: PoolRef { host: HostId::new(3), pool: text("main") },
                 retention: last(2),
-                is_checked: true,
+                tests_each_backup: true,
             }),
             ComputeCommand::TestCall(VPS, TestCallCommand::Set(test_calls::account("199", "600"))),
             ComputeCommand::SetHome(Default::default()),

@@ -224,7 +224,7 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_job_holds_it() {
     cluster.work_until(Some(Step::Send));
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.points(TWO), made[1..]);
-    cluster.grant(ComputeCommand::Check(made[2]));
+    cluster.grant(ComputeCommand::RestoreTest(made[2]));
     cluster.refuse(ComputeCommand::RemovePoint(made[2]), "still_in_use", "tasks at work");
     cluster.run("geo");
     assert_eq!((cluster.points(TWO).len(), cluster.points(TWO)[0]), (2, made[2]));
@@ -259,10 +259,10 @@ fn a_checked_dataset_tries_each_new_backup() {
     cluster.run("nightly");
     assert_eq!(
         (cluster.job().work, cluster.job().host()),
-        (JobKind::Drill { point: cluster.points(THREE)[0] }, THREE)
+        (JobKind::RestoreTest { point: cluster.points(THREE)[0] }, THREE)
     );
     cluster.work_until(None);
-    assert!(cluster.vps("pbx").drilled_at.is_some());
+    assert!(cluster.vps("pbx").replica_tested_at.is_some());
 }
 
 #[test]

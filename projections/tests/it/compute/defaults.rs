@@ -10,7 +10,7 @@ pub(super) fn all_off() -> DefaultsChange {
         copy_every: Some(CopyEvery::Off),
         failover: Some(FailoverMode::Manual),
         backup: None,
-        prove_every: Some(CopyEvery::Off),
+        restore_test_every: Some(CopyEvery::Off),
     }
 }
 

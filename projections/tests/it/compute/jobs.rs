@@ -192,10 +192,10 @@ fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service()
 }
 
 #[test]
-fn a_drill_goes_on_when_its_server_is_deleted() {
+fn a_restore_test_goes_on_when_its_server_is_deleted() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(ComputeCommand::Drill(cluster.pbx, TWO));
+    cluster.grant(ComputeCommand::RestoreTestOnHost(cluster.pbx, TWO));
     cluster.work_until(Some(Step::Try));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.answer(Ok(Output::Done));

@@ -30,7 +30,7 @@ impl Cluster {
 
     /// Whether each backup has passed, the oldest first.
     fn marks(&self) -> Vec<bool> {
-        let checks = self.state().points().filter_map(|point| self.state().check_of(point));
+        let checks = self.state().points().filter_map(|point| self.state().restore_test_of(point));
         checks.map(|check| check.problem.is_none()).collect()
     }
 
@@ -84,7 +84,7 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
     cluster.back_up(true, Ok(Output::Tried(true)));
     assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
-    cluster.grant(ComputeCommand::Check(cluster.points(THREE)[4]));
+    cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
     let expects = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, tried), _) if tried.expects_sip);
     assert!(cluster.actions(THREE).iter().any(expects));
@@ -110,7 +110,7 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     assert_eq!(cluster.marks(), [true, false]);
     cluster.back_up(false, Ok(Output::Tried(false)));
     assert_eq!(cluster.marks(), [true]);
-    cluster.grant(ComputeCommand::Check(cluster.points(THREE)[0]));
+    cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[0]));
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.marks(), [true], "a check without room says nothing about the backup");
 }

@@ -12,7 +12,7 @@ fn vault() -> RemoteCommand {
 }
 
 pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
-    let dataset = Dataset { name: "vault".to_owned(), place, retention: last(1), is_checked: false };
+    let dataset = Dataset { name: "vault".to_owned(), place, retention: last(1), tests_each_backup: false };
     let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
     RemoteCommand::AddRepository(dataset, repository)
 }
@@ -176,13 +176,13 @@ const DAY: u64 = 86_400;
 
 impl Cluster {
     /// Nightly backups in a repository, and a proof every week.
-    pub(super) fn with_proofs() -> Self {
+    pub(super) fn with_restore_tests() -> Self {
         let mut cluster = with_repository();
         cluster.run("nightly");
 
         let prove_every = CopyEvery::parse("7d");
         cluster
-            .grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..super::defaults::all_off() }));
+            .grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..super::defaults::all_off() }));
         cluster
     }
 
@@ -208,7 +208,7 @@ impl Cluster {
                 );
                 self.examine(false, Some(found.clone()));
             }
-            done.extend(matches!(work, JobKind::Drill { .. }).then(|| "boot".to_owned()));
+            done.extend(matches!(work, JobKind::RestoreTest { .. }).then(|| "boot".to_owned()));
             self.work_until(None);
         }
     }
@@ -216,19 +216,19 @@ impl Cluster {
 
 #[test]
 fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
-    let mut cluster = Cluster::with_proofs();
+    let mut cluster = Cluster::with_restore_tests();
     cluster.pass_until(120);
     let days = [0, 3_600, 3_600, DAY - 3_600, 43_200, 6 * DAY - 43_200 + 9].map(|seconds| {
         cluster.world.pass(seconds);
         cluster.do_what_is_due(&Integrity::Whole).join(" ")
     });
     assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
-    assert!(cluster.world.now.since(cluster.vps("pbx").proven_at().unwrap()).as_secs() < 60);
+    assert!(cluster.world.now.since(cluster.vps("pbx").backup_tested_at().unwrap()).as_secs() < 60);
 }
 
 #[test]
 fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
-    let mut cluster = Cluster::with_proofs();
+    let mut cluster = Cluster::with_restore_tests();
     let point = cluster.state().points().next().unwrap().id;
     cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
     let name = Some("back".to_owned());
@@ -270,16 +270,16 @@ fn a_cluster_without_defaults_proves_nothing() {
     cluster.run("nightly");
     cluster.world.pass(40 * DAY);
     assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [""; 0]);
-    assert!(!cluster.state().has_late_proof(cluster.vps("pbx"), cluster.world.now));
+    assert!(!cluster.state().has_late_restore_test(cluster.vps("pbx"), cluster.world.now));
 }
 
 #[test]
 fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
-    let mut cluster = Cluster::with_proofs();
+    let mut cluster = Cluster::with_restore_tests();
     let prove_every = CopyEvery::parse("1m");
-    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { prove_every, ..Default::default() }));
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..Default::default() }));
     let backup = cluster.state().points().next().unwrap().id;
-    cluster.grant(ComputeCommand::Check(backup));
+    cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.world.pass(100);
     cluster.work_until(None);
     for (seconds, boots) in [(290, 0), (30, 1)] {
@@ -290,12 +290,12 @@ fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
 
 #[test]
 fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it() {
-    let mut cluster = Cluster::with_proofs();
+    let mut cluster = Cluster::with_restore_tests();
     let damage = Problem::new(ProblemCode::EngineFailed, engine_protocol::DAMAGE_PREFIX);
     let is_damaged =
         |cluster: &Cluster| cluster.state().repository("vault").unwrap().checks.damage().is_some();
     let backup = cluster.state().points().next().unwrap().id;
-    cluster.grant(ComputeCommand::Check(backup));
+    cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.answer(Err(damage.clone()));
     assert_eq!(cluster.do_what_is_due(&Integrity::Damaged(damage)), ["1/1"]);
     let RemoteCommand::AddRepository(dataset, repository) = vault() else { panic!() };

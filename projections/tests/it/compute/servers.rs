@@ -303,7 +303,7 @@ fn each_command_needs_its_privilege() {
         clone_of(pbx, "a"),
         rename(pbx, "a"),
         ComputeCommand::Delete(pbx),
-        ComputeCommand::Check(point),
+        ComputeCommand::RestoreTest(point),
     ];
     let copies = [
         ComputeCommand::Run("geo".to_owned()),
@@ -319,7 +319,7 @@ fn each_command_needs_its_privilege() {
             vec![
                 ComputeCommand::Move(pbx, Some(TWO)),
                 cluster.takeover(false),
-                ComputeCommand::Drill(pbx, TWO),
+                ComputeCommand::RestoreTestOnHost(pbx, TWO),
             ],
         ),
         ("storage.edit", vec![pool, ComputeCommand::RemoveNetwork("lan".to_owned()), set_decoys_in_lan()]),
@@ -435,7 +435,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         (ComputeCommand::Stop(pbx, None), "vps.stop", None),
         (ComputeCommand::Start(pbx), "vps.start", None),
         (set_mac(pbx, mac(1)), "vps.change", None),
-        (ComputeCommand::Drill(pbx, TWO), "vps.drill", Some("task.end")),
+        (ComputeCommand::RestoreTestOnHost(pbx, TWO), "vps.drill", Some("task.end")),
         (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
         (ComputeCommand::Move(pbx, Some(THREE)), "vps.move", Some("task.end")),
         (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),

@@ -110,7 +110,7 @@ fn what_a_shared_pool_cannot_do_is_refused() {
                 name,
                 place: shared(TWO),
                 retention: last(1),
-                is_checked: false,
+                tests_each_backup: false,
             }),
             "holds only servers",
         ),

@@ -134,7 +134,7 @@ fn a_volume_counts_with_its_real_size() {
 fn a_customers_check_counts_while_it_runs_and_a_server_has_one_at_a_time() {
     let (mut cluster, a) = with_customer(9);
     cluster.complete(ComputeCommand::Snapshot(a, "one".to_owned()));
-    let check = ComputeCommand::Check(cluster.state().points_of(a)[0].id);
+    let check = ComputeCommand::RestoreTest(cluster.state().points_of(a)[0].id);
     cluster.act_as("partition-admin", &["acme"]);
     cluster.grant(check.clone());
     assert_eq!(disk_used(&cluster), 2 * GIB);

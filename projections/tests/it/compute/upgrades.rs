@@ -176,7 +176,7 @@ fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
     let mut cluster = began_at(17);
     let add = |cluster: &mut Cluster, name: &str, retention| {
         let place = cluster.vps("pbx").place.clone();
-        let dataset = Dataset { name: name.to_owned(), place, retention, is_checked: false };
+        let dataset = Dataset { name: name.to_owned(), place, retention, tests_each_backup: false };
         cluster.grant(ComputeCommand::AddDataset(dataset));
     };
     let chosen = Retention { weekly: 1, ..last(7) };

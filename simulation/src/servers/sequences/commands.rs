@@ -73,8 +73,8 @@ commands! {
     "MoveToPool": Asked::MoveToPool(..) => DRAWN;
     "WhenIdle": Asked::WhenIdle(..) => DRAWN;
     "Takeover": Asked::Takeover { .. } => DRAWN;
-    "Drill": Asked::Drill(..) => DRAWN;
-    "Check": Asked::Check(_) => DRAWN;
+    "Drill": Asked::RestoreTestOnHost(..) => DRAWN;
+    "Check": Asked::RestoreTest(_) => DRAWN;
     "RemovePoint": Asked::RemovePoint(_) => DRAWN;
     "Cancel": Asked::Cancel(_) => DRAWN;
     "DefineSchedule": Asked::DefineSchedule(_) => DRAWN;

@@ -93,8 +93,8 @@ impl World {
         let point =
             choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Replica(_)))?;
         let command = match choice.chance(500) {
-            true => ComputeCommand::Drill(point.vps, point.place.host),
-            false => ComputeCommand::Check(point.id),
+            true => ComputeCommand::RestoreTestOnHost(point.vps, point.place.host),
+            false => ComputeCommand::RestoreTest(point.id),
         };
         self.ask(Side::Source, &format!("server drill {}", describe(&point)), command).ok()
     }
@@ -112,7 +112,7 @@ impl World {
     fn dataset(&self, name: &str, choice: &mut Choice) -> Option<Dataset> {
         let retention = Retention { last: 2, daily: 0, weekly: 0, monthly: 0 };
         let usual = users::dataset(choice.host(self, |_| true)?);
-        Some(Dataset { name: name.to_owned(), retention, is_checked: choice.chance(200), ..usual })
+        Some(Dataset { name: name.to_owned(), retention, tests_each_backup: choice.chance(200), ..usual })
     }
 
     pub(super) fn add_dataset(&mut self, choice: &mut Choice) -> Option<()> {

@@ -43,7 +43,7 @@ impl CephDisk {
         let epoch = match volume.ends_with(ARRIVED) {
             true => records::read(&volume.with_extension("json"))?,
             false => match records::read::<Record>(&pool.join(vps.to_string()).join(RECORD_FILE))? {
-                Some(record) if record.is_drill => return Ok(None),
+                Some(record) if record.is_restore_test => return Ok(None),
                 record => record.map(|own| own.epoch),
             },
         };

@@ -37,7 +37,7 @@ fn attachment(epoch: u8) -> Attachment {
         engine: EngineKind::Lxc,
         disk_bytes: 0,
         is_new: epoch == 1,
-        is_drill: false,
+        is_restore_test: false,
     }
 }
 

@@ -88,7 +88,7 @@ impl Steps<'_> {
         self.snapshot(FIRST_LABEL).await?;
         let point = self.app.ports.reads.views().compute.labelled(self.vps, FIRST_LABEL).map(|own| own.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
-        Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::Check(point))
+        Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::RestoreTest(point))
             .await?
             .task)
     }

@@ -110,7 +110,7 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let started = start_for_each(sender, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
-        Ok(Next::Submit(Box::new(ComputeCommand::Check(newest.id))))
+        Ok(Next::Submit(Box::new(ComputeCommand::RestoreTest(newest.id))))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }

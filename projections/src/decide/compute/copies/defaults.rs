@@ -39,7 +39,7 @@ impl Compute {
         };
         Defaults {
             copy_minutes: minutes(change.copy_every, before.copy_minutes, Defaults::SAFE.copy_minutes),
-            proof_minutes: minutes(change.prove_every, before.proof_minutes, Defaults::SAFE.proof_minutes),
+            restore_test_minutes: minutes(change.restore_test_every, before.restore_test_minutes, Defaults::SAFE.restore_test_minutes),
             failover: change.failover.unwrap_or(before.failover),
             backup: change.backup.clone().unwrap_or(before.backup),
         }
@@ -49,7 +49,7 @@ impl Compute {
     pub fn check_defaults(&self, change: &DefaultsChange) -> Result<(), Refused> {
         let defaults = self.defaults_after(change);
         defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
-        if defaults.proof_minutes == Some(0) {
+        if defaults.restore_test_minutes == Some(0) {
             return Err(Refused::invalid(
                 "prove_every",
                 "0m",

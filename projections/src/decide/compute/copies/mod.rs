@@ -1,6 +1,6 @@
 //! Snapshots, recovery points and backups, and the schedules that make them.
 
-mod checks;
+mod restore_tests;
 pub(super) mod defaults;
 mod following;
 mod left_behind;
@@ -8,7 +8,7 @@ mod older_disks;
 mod on_request;
 mod outdated;
 mod points;
-mod proofs;
+mod backup_tests;
 pub(super) mod protection;
 pub(super) mod rate;
 mod recovery;

@@ -2,7 +2,7 @@
 //! in line with the pools' contents.
 
 use log_format::event::{
-    Dataset, Event, Feature, JobKind, JobOutcome, Output, Point, PointChecked, PointLost, PointMeasured,
+    Dataset, Event, Feature, JobKind, JobOutcome, Output, Point, RecoveryPointTested, PointLost, PointMeasured,
     PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
 use log_format::ids::{HostId, JobId, PointId, VpsId};
@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use crate::decide::Calendar;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::copies::{Check, PointFacts, Proofs};
+use crate::decide::compute::state::copies::{RestoreTestResult, PointFacts, TestTimes};
 use crate::decide::compute::state::job::Job;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
@@ -27,18 +27,18 @@ impl Compute {
     }
 
     /// The result of a snapshot's last test boot. A base for incremental copies never has one.
-    pub fn check_of(&self, point: &Point) -> Option<&Check> {
-        self.facts(point)?.check.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
+    pub fn restore_test_of(&self, point: &Point) -> Option<&RestoreTestResult> {
+        self.facts(point)?.restore_test.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
     }
 
     /// Whether a snapshot passed its last test boot; `None`: it had none.
     pub(in crate::decide::compute) fn has_passed(&self, point: &Point) -> Option<bool> {
-        self.check_of(point).map(|check| check.problem.is_none())
+        self.restore_test_of(point).map(|check| check.problem.is_none())
     }
 
     /// Whether a test boot of this snapshot is in progress.
-    pub fn is_being_checked(&self, point: PointId) -> bool {
-        self.open_jobs().any(|job| job.work == JobKind::Drill { point })
+    pub fn is_being_tested(&self, point: PointId) -> bool {
+        self.open_jobs().any(|job| job.work == JobKind::RestoreTest { point })
     }
 
     /// The points of the same server that are kept for the same reason in the same pool, the newest
@@ -152,7 +152,7 @@ impl Compute {
             vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
             vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
             if let SnapshotPurpose::Backup(dataset) = &point.keeper {
-                vps.proofs.entry(dataset.clone()).or_insert(Proofs { since: at, ..Proofs::default() });
+                vps.backup_tests.entry(dataset.clone()).or_insert(TestTimes { since: at, ..TestTimes::default() });
             }
         }
     }
@@ -164,15 +164,15 @@ impl Compute {
         });
     }
 
-    pub(in crate::decide::compute) fn record_check(&mut self, checked: &PointChecked, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_restore_test(&mut self, checked: &RecoveryPointTested, at: Timestamp) {
         let Some(facts) = self.facts.get_mut(&checked.point) else { return };
-        let is_first = facts.check.replace(Check { at, problem: checked.problem.clone() }).is_none();
+        let is_first = facts.restore_test.replace(RestoreTestResult { at, problem: checked.problem.clone() }).is_none();
         let run = self
             .job_that_created(checked.point)
             .and_then(Job::run)
             .filter(|_| is_first && checked.problem.is_some());
         if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
-            run.tally.failed_checks += 1;
+            run.tally.failed_restore_tests += 1;
         }
     }
 
@@ -185,7 +185,7 @@ impl Compute {
         }
         if let Some(vps) = self.servers.get_mut(&vps) {
             let is_in = |point: &Point, dataset: &String| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset);
-            vps.proofs.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
+            vps.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
             self.points.remove(&vps);

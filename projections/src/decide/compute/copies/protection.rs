@@ -28,7 +28,7 @@ pub enum ProtectionGap<'a> {
     /// the server over.
     NoBridge(HostId, &'a str),
     /// The newest test-booted snapshot of the server in some pool has failed its check.
-    CheckFailed(&'a Point, &'a Problem),
+    RestoreTestFailed(&'a Point, &'a Problem),
 }
 
 impl ProtectionGap<'_> {
@@ -41,7 +41,7 @@ impl ProtectionGap<'_> {
             Self::Outdated(_) => "outdated",
             Self::NoBackup(_) => "no_backup",
             Self::NoBridge(..) => "no_bridge",
-            Self::CheckFailed(..) => "check_failed",
+            Self::RestoreTestFailed(..) => "check_failed",
         }
     }
 }
@@ -78,7 +78,7 @@ impl Compute {
             None => (had.had_job && replicating.is_none()).then_some(ProtectionGap::NoJob),
         };
         let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
-        lost.or_else(|| self.failed_check(vps)).or_else(|| self.missing_bridge(vps))
+        lost.or_else(|| self.failed_restore_test(vps)).or_else(|| self.missing_bridge(vps))
     }
 
     fn missing_bridge<'a>(&'a self, vps: &'a Vps) -> Option<ProtectionGap<'a>> {
@@ -92,11 +92,11 @@ impl Compute {
     }
 
     /// The newest check of a server's copies, if it has failed.
-    pub fn failed_check(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
+    pub fn failed_restore_test(&self, vps: &Vps) -> Option<ProtectionGap<'_>> {
         self.points_of(vps.id).iter().rev().find_map(|point| {
-            let problem = self.check_of(point)?.problem.as_ref()?;
-            let newest = self.peers_of(point).find(|peer| self.check_of(peer).is_some())?;
-            (newest.id == point.id).then_some(ProtectionGap::CheckFailed(point, problem))
+            let problem = self.restore_test_of(point)?.problem.as_ref()?;
+            let newest = self.peers_of(point).find(|peer| self.restore_test_of(peer).is_some())?;
+            (newest.id == point.id).then_some(ProtectionGap::RestoreTestFailed(point, problem))
         })
     }
 

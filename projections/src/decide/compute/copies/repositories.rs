@@ -104,7 +104,7 @@ impl Compute {
         let restores = |other: &Job| {
             other.repository == job.repository
                 && other.source_point().is_some()
-                && !matches!(other.work, JobKind::Drill { .. })
+                && !matches!(other.work, JobKind::RestoreTest { .. })
         };
         self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_jobs().any(restores)
     }
@@ -235,7 +235,7 @@ impl Compute {
             (true, None) => {
                 (state.needs_tidying, state.checks.reading) = (false, None);
                 if state.tidied_at.is_none() {
-                    state.checks.proofs.since = job.started_at;
+                    state.checks.times.since = job.started_at;
                 }
             }
             (false, Some(JobOutcome::Failed(problem))) if knows_checks && is_damage(problem) => {

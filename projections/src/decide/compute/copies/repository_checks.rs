@@ -6,7 +6,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
-use super::proofs::DAY;
+use super::backup_tests::DAY;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -23,26 +23,26 @@ pub(super) fn is_damage(problem: &Problem) -> bool {
 
 impl RepositoryChecks {
     pub(in crate::decide::compute) const fn begin(&mut self, share: DataShare, at: Timestamp) {
-        (self.reading, self.proofs.tried_at) = (Some(share), Some(at));
+        (self.reading, self.times.tried_at) = (Some(share), Some(at));
     }
 
     /// Has all data read at once, since a backup or a restore has met damage that was not known.
     pub(super) fn suspect_all(&mut self, problem: &Problem) {
         if self.damage().is_none() {
-            (self.suspect, self.proofs.tried_at) = (Some(DataShare::WHOLE), None);
+            (self.suspect, self.times.tried_at) = (Some(DataShare::WHOLE), None);
             self.integrity = Some(Integrity::Damaged(problem.clone()));
         }
     }
 
     /// Whether data is to be read that cannot wait for the night.
     pub(super) const fn is_urgent(&self) -> bool {
-        self.suspect.is_some() && self.proofs.tried_at.is_none()
+        self.suspect.is_some() && self.times.tried_at.is_none()
     }
 
     /// A check that has given way to a restore begins again afterwards, unless it was the daily one.
     pub(super) fn postpone(&mut self) {
         if self.suspect.is_some() || self.reading == Some(DataShare::WHOLE) {
-            (self.suspect, self.proofs.tried_at) = (self.reading.or(self.suspect), None);
+            (self.suspect, self.times.tried_at) = (self.reading.or(self.suspect), None);
         }
     }
 
@@ -55,7 +55,7 @@ impl RepositoryChecks {
             (Some(share), Integrity::Whole | Integrity::LacksData(_)) => {
                 self.suspect = None;
                 self.last_share = if share.of == DAILY_SHARES { share.number } else { self.last_share };
-                self.proofs.proven_at = Some(at);
+                self.times.passed_at = Some(at);
             }
         }
         self.integrity = Some(found.clone());
@@ -68,21 +68,21 @@ impl Compute {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
         let is_wanted =
-            state.tidied_at.is_some() && (self.proof_cycle().is_some() || state.checks.damage().is_some());
+            state.tidied_at.is_some() && (self.restore_test_cycle().is_some() || state.checks.damage().is_some());
         RepositoryCare { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
     }
 
     /// The data of a repository that is to be read now.
     pub(super) fn due_share(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
-        let RepositoryChecks { proofs, suspect, last_share, .. } = state.checks;
-        match (suspect, proofs.tried_at) {
+        let RepositoryChecks { times, suspect, last_share, .. } = state.checks;
+        match (suspect, times.tried_at) {
             (Some(share), None) => Some(share),
             // All data is read again only when a person asks, after the repair that the alert names.
             (Some(DataShare::WHOLE), Some(_)) => None,
             _ => (state.tidied_at.is_some()
-                && self.proof_cycle().is_some()
+                && self.restore_test_cycle().is_some()
                 // The last check has ended later in the night than this one begins.
-                && proofs.next_attempt(DAY / 2) <= now)
+                && times.next_attempt(DAY / 2) <= now)
                 .then(|| {
                     suspect.unwrap_or(DataShare { number: last_share % DAILY_SHARES + 1, of: DAILY_SHARES })
                 }),
@@ -90,7 +90,7 @@ impl Compute {
     }
 
     pub(super) fn has_late_check(&self, dataset: &str, now: Timestamp) -> bool {
-        self.repository(dataset).is_some_and(|state| self.is_overdue(&state.checks.proofs, DAY, now))
+        self.repository(dataset).is_some_and(|state| self.is_overdue(&state.checks.times, DAY, now))
     }
 
     pub(in crate::decide::compute) fn apply_repository_examined(

@@ -154,7 +154,7 @@ impl Compute {
     ) -> BTreeSet<usize> {
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep(&times, dataset.retention, self.calendar());
-        kept.extend(best_proven(all, has_passed));
+        kept.extend(best_tested(all, has_passed));
         kept
     }
 
@@ -168,14 +168,14 @@ impl Compute {
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept.is_empty() {
-            kept.extend(best_proven(&all, |point| self.has_passed(point)));
+            kept.extend(best_tested(&all, |point| self.has_passed(point)));
         }
         all_but(all, &kept)
     }
 }
 
 /// The index of the newest backup that passed its check, or else of the newest unchecked one.
-fn best_proven(all: &[&Point], has_passed: impl Fn(&Point) -> Option<bool>) -> Option<usize> {
+fn best_tested(all: &[&Point], has_passed: impl Fn(&Point) -> Option<bool>) -> Option<usize> {
     let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
     newest(Some(true)).or_else(|| newest(None))
 }

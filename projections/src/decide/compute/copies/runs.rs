@@ -54,7 +54,7 @@ impl Compute {
             || self.has_chores_of_kept(now)
             || self.expired_snapshots(now).next().is_some()
             || self.untidy_dataset(now).is_some()
-            || !self.backups_to_prove(now).is_empty()
+            || !self.backups_to_test(now).is_empty()
             || !self.routines.open.is_empty()
             || !self.stages_due().is_empty()
             || self.has_chores_of_defaults()

@@ -88,7 +88,7 @@ impl Compute {
         let own = self.servers().filter(|vps| vps.profile.partition == partition);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
         let checks =
-            self.charged_checks().filter(|(job, _)| is_taken_by_checks && job.is_of_partition(partition));
+            self.charged_restore_tests().filter(|(job, _)| is_taken_by_checks && job.is_of_partition(partition));
         own.map(|vps| self.taken_by_server(vps.id, &vps.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)

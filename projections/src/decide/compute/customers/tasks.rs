@@ -25,7 +25,7 @@ impl Job {
 
 impl Compute {
     /// The open test boots that customers have asked for, each with the settings of its copy.
-    pub(super) fn charged_checks(&self) -> impl Iterator<Item = (&Job, &VpsSpec)> {
+    pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Job, &VpsSpec)> {
         self.open_jobs()
             .filter(|job| job.is_charged)
             .filter_map(|job| Some((job, &self.point_booted_by(job)?.profile)))
@@ -54,7 +54,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn job_charged_event(&self, work: &JobKind) -> Option<Event> {
         let takes = matches!(
             work,
-            JobKind::Drill { .. }
+            JobKind::RestoreTest { .. }
                 | JobKind::Snapshot { .. }
                 | JobKind::Rollback { .. }
                 | JobKind::Update { .. }
@@ -63,7 +63,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.
-    pub(in crate::decide::compute) fn need_room_for_check(
+    pub(in crate::decide::compute) fn require_room_for_restore_test(
         &self,
         point: &Point,
         place: &PoolRef,
@@ -73,7 +73,7 @@ impl Rules<'_> {
         }
         let Subject { name, partition, .. } = self.compute.subject_of(point);
         let is_own =
-            |job: &&Job| matches!(job.work, JobKind::Drill { .. }) && job.is_of_partition(&partition);
+            |job: &&Job| matches!(job.work, JobKind::RestoreTest { .. }) && job.is_of_partition(&partition);
         let own = Vec::from_iter(self.compute.open_jobs().filter(is_own));
         if MAX_CHECKS <= own.len() || own.iter().any(|job| job.vps() == Some(point.vps)) {
             let detail = format!(
@@ -85,7 +85,7 @@ impl Rules<'_> {
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
             self.check_growth(&partition, resource, taken_by(&point.profile, resource))?;
         }
-        let there = self.compute.charged_checks().filter(|(job, _)| job.at.host == place.host);
+        let there = self.compute.charged_restore_tests().filter(|(job, _)| job.at.host == place.host);
         let memory =
             there.map(|(_, spec)| spec.memory_bytes).fold(point.profile.memory_bytes, u64::saturating_add);
         self.need_memory(place.host, memory, 0)

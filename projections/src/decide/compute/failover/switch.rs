@@ -142,7 +142,7 @@ impl<'a> Rules<'a> {
             | JobKind::AdoptPool(_)
             | JobKind::Tidy(_)
             | JobKind::Delete
-            | JobKind::Drill { .. } => false,
+            | JobKind::RestoreTest { .. } => false,
         };
         self.end_jobs_or_refuse(vps, gives_way)
     }
@@ -183,12 +183,12 @@ impl<'a> Rules<'a> {
         })
     }
 
-    pub(in crate::decide::compute) fn drill(&self, id: VpsId, host: HostId) -> Decided {
+    pub(in crate::decide::compute) fn restore_test_on_host(&self, id: VpsId, host: HostId) -> Decided {
         let vps = self.vps(id, Privilege::VpsTakeover)?;
         self.start_test_boot(self.replica(vps, host, None)?)
     }
 
-    pub(in crate::decide::compute) fn check(&self, point: PointId) -> Decided {
+    pub(in crate::decide::compute) fn restore_test(&self, point: PointId) -> Decided {
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
         self.start_test_boot(point)
@@ -196,8 +196,8 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn start_test_boot(&self, point: &Point) -> Decided {
         let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
-        self.need_room_for_check(point, &place)?;
-        self.start(Some(self.compute.subject_of(point)), place, JobKind::Drill { point: point.id })
+        self.require_room_for_restore_test(point, &place)?;
+        self.start(Some(self.compute.subject_of(point)), place, JobKind::RestoreTest { point: point.id })
     }
 
     pub(in crate::decide::compute) fn remove_point(&self, id: PointId) -> Decided {

@@ -33,7 +33,7 @@ impl Job {
             | JobKind::Restore { .. }
             | JobKind::Import
             | JobKind::Delete
-            | JobKind::Drill { .. }
+            | JobKind::RestoreTest { .. }
             | JobKind::Takeover { .. } => false,
         }
     }

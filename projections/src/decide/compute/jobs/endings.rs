@@ -37,7 +37,7 @@ impl Rules<'_> {
             | JobKind::Clone { .. }
             | JobKind::Restore { .. }
             | JobKind::Import
-            | JobKind::Drill { .. }
+            | JobKind::RestoreTest { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. } => Privilege::VpsEdit,
             JobKind::Restart | JobKind::Stop { .. } if job.deadline.is_some() => Privilege::VpsOperate,
@@ -88,7 +88,7 @@ impl Rules<'_> {
         self.end_failback(job, &ending, &mut events, &mut leftovers);
         events.extend(self.remove_unopened_repository(job, &ending));
         self.record_image_of(job, &ending, &mut events, &mut leftovers);
-        self.record_check_result(job, &ending, &mut events, &mut leftovers);
+        self.record_restore_test(job, &ending, &mut events, &mut leftovers);
         events.extend(self.mark_for_removal(Some(job.id), leftovers));
         events.extend(self.link_judged_event(job));
         events
@@ -106,7 +106,7 @@ impl Rules<'_> {
             | JobKind::ChangePool(_)
             | JobKind::AdoptPool(_)
             | JobKind::Tidy(_)
-            | JobKind::Drill { .. }
+            | JobKind::RestoreTest { .. }
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
             | JobKind::Rollback { .. }
@@ -207,7 +207,7 @@ impl Rules<'_> {
             | JobKind::ChangePool(_)
             | JobKind::AdoptPool(_)
             | JobKind::Tidy(_)
-            | JobKind::Drill { .. }
+            | JobKind::RestoreTest { .. }
             | JobKind::Delete
             | JobKind::AddImage { .. }
             | JobKind::Snapshot { .. }
@@ -265,7 +265,7 @@ impl Rules<'_> {
         leftovers: &mut Vec<Leftover>,
     ) {
         let dataset = self.compute.dataset_of(&point);
-        let check = dataset.filter(|dataset| dataset.is_checked).map(|_| self.start_test_boot(&point));
+        let check = dataset.filter(|dataset| dataset.tests_each_backup).map(|_| self.start_test_boot(&point));
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
         let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
@@ -289,7 +289,7 @@ impl Rules<'_> {
                     ProblemCode::Missing,
                     format!("the check could not start: {}", Rejection::from(refused)),
                 );
-                vec![self.point_checked_event(&point, Some(problem))]
+                vec![self.point_tested_event(&point, Some(problem))]
             }
             None => Vec::new(),
         };
@@ -341,8 +341,8 @@ fn temporary_data_of(job: &Job) -> Vec<Leftover> {
         JobKind::Takeover { .. } if job.sends_last_changes() && job.result_of(Step::Stop).is_some() => {
             last_snapshots_of(job)
         }
-        JobKind::Drill { .. } => {
-            vec![leftover_in(&job.at, job.drill_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+        JobKind::RestoreTest { .. } => {
+            vec![leftover_in(&job.at, job.restore_test_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
         }
         JobKind::Snapshot { .. } | JobKind::Rollback { .. } | JobKind::Update { .. } => {
             temporary_snapshots_of(job)

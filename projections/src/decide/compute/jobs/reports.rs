@@ -87,7 +87,7 @@ impl Rules<'_> {
                 .or_else(|| self.advance_runs())
                 .or_else(|| self.remove_expired_backups())
                 .or_else(|| self.tidy_repository())
-                .or_else(|| self.prove_backup()),
+                .or_else(|| self.start_backup_test()),
         }
         .unwrap_or_default()
     }

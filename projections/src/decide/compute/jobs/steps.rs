@@ -14,7 +14,7 @@ use crate::decide::compute::state::job::default_steps;
 impl Compute {
     /// The steps of a job that starts now. A step occurs once in a job.
     pub(super) fn current_steps(&self, work: &JobKind, at: &PoolRef, vps: Option<VpsId>) -> Vec<Step> {
-        use JobKind::{Clone, Create, Drill, Import, Move, Restore, Takeover};
+        use JobKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
         let (to, mut steps) = (work.target().unwrap_or(at), local_steps(work, at).to_vec());
         if matches!(work, Move { .. }) && self.is_same_shared_pool(at, to) {
             steps = vec![Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start];
@@ -24,7 +24,7 @@ impl Compute {
             steps.insert(0, Step::CheckTarget);
         } else if matches!(
             work,
-            Move { .. } | Create { .. } | Clone { .. } | Restore { .. } | Import | Drill { .. }
+            Move { .. } | Create { .. } | Clone { .. } | Restore { .. } | Import | RestoreTest { .. }
         ) && self.is_shared(to)
         {
             steps.insert(usize::from(steps.contains(&Step::CheckTarget)), Step::Attach);
@@ -68,7 +68,7 @@ fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
         | JobKind::Clone { .. }
         | JobKind::Delete
         | JobKind::Copy { .. }
-        | JobKind::Drill { .. }
+        | JobKind::RestoreTest { .. }
         | JobKind::AddImage { .. }
         | JobKind::Snapshot { .. }
         | JobKind::Rollback { .. }

@@ -420,7 +420,7 @@ impl<'a> Rules<'a> {
     /// The open jobs that use a server's volume.
     pub(in crate::decide::compute) fn jobs_on(&self, vps: VpsId) -> impl Iterator<Item = &'a Job> {
         let uses_volume = move |job: &&Job| match job.work {
-            JobKind::Drill { .. } => false,
+            JobKind::RestoreTest { .. } => false,
             JobKind::Clone { original } if original == vps => true,
             JobKind::MakePool { .. }
             | JobKind::ChangePool(_)

@@ -285,7 +285,7 @@ impl Rules<'_> {
             }
             let most = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
             let retention = Retention { last: most, daily: most, weekly: most, monthly: most };
-            let dataset = Dataset { name, place: place.clone(), retention, is_checked: false };
+            let dataset = Dataset { name, place: place.clone(), retention, tests_each_backup: false };
             events.insert(0, DatasetDefined { dataset }.into());
         }
         Ok(events)

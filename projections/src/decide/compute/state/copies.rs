@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 /// The result of the last test boot of a recovery point or backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Check {
+#[serde(rename = "Check")]
+pub struct RestoreTestResult {
     /// When the test boot ended.
     pub at: Timestamp,
     /// Why the test boot failed; `None`: it passed.
@@ -27,7 +28,8 @@ pub struct PointFacts {
     /// The snapshot's size in bytes, once it has been measured.
     pub bytes: Option<u64>,
     /// The result of the snapshot's last test boot.
-    pub check: Option<Check>,
+    #[serde(rename = "check")]
+    pub restore_test: Option<RestoreTestResult>,
     /// When a source's recovery point arrived, and the bytes that it counts against the quota.
     pub arrival: Option<(Timestamp, u64)>,
     /// Whether the server has got other data since, so that the snapshot is no earlier state of it.
@@ -141,20 +143,23 @@ impl RepositoryState {
 
 /// When something was proven: a server's backups in one dataset, or a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Proofs {
+#[serde(rename = "Proofs")]
+pub struct TestTimes {
     /// Since when there is something to prove.
     pub(in crate::decide::compute) since: Timestamp,
     /// The last attempt.
     pub(in crate::decide::compute) tried_at: Option<Timestamp>,
     /// The last success.
-    pub proven_at: Option<Timestamp>,
+    #[serde(rename = "proven_at")]
+    pub passed_at: Option<Timestamp>,
 }
 
 /// What the checks of a repository have read and found.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RepositoryChecks {
     /// The checks that have read data.
-    pub proofs: Proofs,
+    #[serde(rename = "proofs")]
+    pub times: TestTimes,
     /// What the task that is at work reads.
     pub reading: Option<DataShare>,
     /// A share that has damaged files, or may have. It is read again until it has none.

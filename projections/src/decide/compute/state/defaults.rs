@@ -84,8 +84,8 @@ impl Compute {
     }
 
     pub(super) fn apply_defaults_set(&mut self, defaults: &Defaults, at: Timestamp) {
-        if self.defaults.as_ref().and_then(|old| old.proof_minutes) != defaults.proof_minutes {
-            self.proof_cycle_set_at = at;
+        if self.defaults.as_ref().and_then(|old| old.restore_test_minutes) != defaults.restore_test_minutes {
+            self.restore_test_cycle_set_at = at;
         }
         self.defaults = Some(defaults.clone());
         self.follow_defaults();

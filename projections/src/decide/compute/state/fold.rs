@@ -321,7 +321,7 @@ impl Compute {
                     facts.arrival = facts.arrival.map(|(at, bytes)| (at, bytes.min(measured.bytes)));
                 });
             }
-            ComputeEvent::PointChecked(checked) => self.record_check(checked, at),
+            ComputeEvent::RecoveryPointTested(checked) => self.apply_restore_test(checked, at),
             ComputeEvent::DatasetDefined(defined) => self.apply_dataset_defined(&defined.dataset),
             ComputeEvent::DatasetRemoved(removed) => {
                 self.forget_repository(&removed.name);
@@ -462,8 +462,8 @@ impl Compute {
             is_reconciled: !is_on,
             condition: (Condition::Stopped(None), at),
             last_stop: None,
-            drilled_at: None,
-            proofs: Default::default(),
+            replica_tested_at: None,
+            backup_tests: Default::default(),
             history: History { ancestor: self.ancestor_of(*id), ..History::new(*id) },
             waived_at: None,
             was_stopped_at_site: false,

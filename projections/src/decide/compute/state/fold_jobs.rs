@@ -117,7 +117,7 @@ impl Compute {
             return;
         }
         let is_routine = |job: &Job| {
-            job.by == Actor::System && matches!(job.work, JobKind::Copy { .. } | JobKind::Drill { .. })
+            job.by == Actor::System && matches!(job.work, JobKind::Copy { .. } | JobKind::RestoreTest { .. })
         };
         let older = if self.has(Feature::Expiry) { MAX_ENDED_JOBS - NEWEST_ENDED_JOBS } else { 0 };
         let place = self.ended.iter().take(older).position(|id| self.jobs.get(id).is_none_or(is_routine));
@@ -182,10 +182,10 @@ impl Compute {
         {
             self.inherit_history(vps, *of);
         }
-        if let (JobKind::Drill { .. }, JobOutcome::Completed, Some(vps)) =
+        if let (JobKind::RestoreTest { .. }, JobOutcome::Completed, Some(vps)) =
             (&job.work, ending, self.servers.get_mut(&vps))
         {
-            vps.drilled_at = Some(at);
+            vps.replica_tested_at = Some(at);
         }
         if let Some((failing, run)) = job.run().and_then(|run| self.run_mut(run)) {
             run.tally.add(&job, ending);

@@ -158,7 +158,7 @@ impl Job {
     pub fn source_point(&self) -> Option<PointId> {
         if let JobKind::Takeover { point, .. }
         | JobKind::Restore { point, .. }
-        | JobKind::Drill { point }
+        | JobKind::RestoreTest { point }
         | JobKind::Rollback { point, .. } = self.work
         {
             (!self.keeps_volume() && !self.has_sent_last_changes()).then_some(point)
@@ -189,7 +189,7 @@ impl Job {
     }
 
     /// The server id of the temporary copy that a drill test-boots.
-    pub const fn drill_copy_id(&self) -> VpsId {
+    pub const fn restore_test_copy_id(&self) -> VpsId {
         VpsId::new(self.id.get())
     }
 
@@ -327,7 +327,8 @@ pub struct Tally {
     /// The number of jobs that were cancelled.
     pub cancelled: usize,
     /// The number of jobs whose copy failed its first test boot.
-    pub failed_checks: usize,
+    #[serde(rename = "failed_checks")]
+    pub failed_restore_tests: usize,
     /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
     pub rate: Option<Rate>,
     largest: u64,
@@ -401,7 +402,7 @@ impl Run {
         match self.tally {
             _ if self.skip.is_some() => RunState::Skipped,
             _ if self.ended_at.is_none() => RunState::Running,
-            Tally { failed: 0, cancelled: 0, failed_checks: 0, .. } => RunState::Completed,
+            Tally { failed: 0, cancelled: 0, failed_restore_tests: 0, .. } => RunState::Completed,
             Tally { completed: 1.., .. } | Tally { routine: 1.., .. } => RunState::CompletedWithErrors,
             Tally { failed: 1.., .. } => RunState::Failed,
             Tally { .. } => RunState::Cancelled,
@@ -435,7 +436,7 @@ pub(in crate::decide::compute) fn default_steps(work: &JobKind, at: &PoolRef) ->
         JobKind::Copy { .. } => &[Snapshot, Send],
         JobKind::Move { .. } => &[Snapshot, Send, Stop, LastSnapshot, LastSend, MakeVolume],
         JobKind::Takeover { .. } => &[Stop, MakeVolume],
-        JobKind::Drill { .. } => &[MakeVolume, Try],
+        JobKind::RestoreTest { .. } => &[MakeVolume, Try],
         JobKind::AddImage { .. } => &[Step::Unpack],
         JobKind::Snapshot { .. } => &[Snapshot],
         JobKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],

@@ -6,7 +6,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::SafetyOff, switch_copies_off, |scene| scene.cluster.choose_safe_defaults()),
     (AlertKind::BackupsLacking, switch_copies_off, leave_out_of_backups),
     (AlertKind::AlertsReachNobody, switch_copies_off, set_webhook),
-    (AlertKind::ProofLate, miss_a_proof, |scene| drop(scene.cluster.do_what_is_due(&Integrity::Whole))),
+    (AlertKind::ProofLate, miss_a_restore_test, |scene| drop(scene.cluster.do_what_is_due(&Integrity::Whole))),
     (AlertKind::WouldNotSurvive, fail_over_twice, |scene| {
         scene.cluster.world.pass(3_600);
         scene.cluster.run(DEFAULT_COPIES);
@@ -48,7 +48,7 @@ fn add_a_server_to_stay_apart(scene: &mut Scene) {
     scene.cluster.grant(set_option(other, VpsOption::ApartFrom(OtherServers(vec![scene.cluster.pbx]))));
 }
 
-fn miss_a_proof(scene: &mut Scene) {
-    *scene = Scene::of(Cluster::with_proofs());
+fn miss_a_restore_test(scene: &mut Scene) {
+    *scene = Scene::of(Cluster::with_restore_tests());
     scene.cluster.world.pass(3 * 86_400);
 }

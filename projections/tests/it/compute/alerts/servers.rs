@@ -37,7 +37,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::SlowLink, |scene| copy_with(scene, Ok(sent(SLOW))), run),
     (AlertKind::CycleTooShort, copy_for_two_cycles, finish_and_run),
     (AlertKind::JobEmpty, delete_the_only_server_of_a_job, |scene| _ = scene.cluster.create(new("next"))),
-    (AlertKind::CheckFailed, fail_a_check, |scene| scene.cluster.back_up(true, Ok(Output::Tried(true)))),
+    (AlertKind::CheckFailed, fail_a_restore_test, |scene| scene.cluster.back_up(true, Ok(Output::Tried(true)))),
     (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
     (
         AlertKind::CephOrphans,
@@ -132,7 +132,7 @@ fn delete_the_only_server_of_a_job(scene: &mut Scene) {
     scene.cluster.complete(ComputeCommand::Delete(scene.cluster.pbx));
 }
 
-fn fail_a_check(scene: &mut Scene) {
+fn fail_a_restore_test(scene: &mut Scene) {
     for command in backups(last(5), true) {
         scene.cluster.grant(command);
     }
@@ -154,7 +154,7 @@ fn remove_what_was_left(scene: &mut Scene) {
 /// Adds or changes a dataset in a repository. A task then opens the repository.
 fn vault(is_new: bool) -> ComputeCommand {
     let dataset =
-        Dataset { name: "vault".to_owned(), place: main_pool(THREE), retention: last(1), is_checked: false };
+        Dataset { name: "vault".to_owned(), place: main_pool(THREE), retention: last(1), tests_each_backup: false };
     let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
     let command = if is_new { RemoteCommand::AddRepository } else { RemoteCommand::ChangeRepository };
     ComputeCommand::Remote(command(dataset, repository))

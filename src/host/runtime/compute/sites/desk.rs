@@ -254,7 +254,7 @@ impl SiteDesk {
             id: point.id,
             taken_at: point.taken_at,
             held_until,
-            has_passed: compute.check_of(point).map(|check| check.problem.is_none()),
+            has_passed: compute.restore_test_of(point).map(|check| check.problem.is_none()),
         });
         let used_bytes = compute.bytes_of_source(&site.name);
         Some(SiteInventory { quota_bytes: terms.quota_bytes, used_bytes, points: points.collect() })

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point,
-    PointChecked, Problem, ProblemCode, ServiceCheck, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
+    RecoveryPointTested, Problem, ProblemCode, ServiceCheck, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -21,7 +21,7 @@ impl Compute {
     }
 
     /// What a copy of a server with these settings is asked: the server's own check, or else SIP.
-    pub fn check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> ServiceCheck {
+    pub fn health_check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> ServiceCheck {
         match VpsOption::check(&settings.options) {
             Some(chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_))) => chosen.clone(),
             Some(ServiceCheck::Auto | ServiceCheck::Off) | None => {
@@ -36,7 +36,7 @@ impl Compute {
 
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
     pub fn point_booted_by(&self, job: &Job) -> Option<&Point> {
-        let JobKind::Drill { point } = job.work else { return None };
+        let JobKind::RestoreTest { point } = job.work else { return None };
         let is_booted = |own: &&Point| own.id == point && (own.place == job.at || job.repository.is_some());
         self.points_of(job.vps()?).iter().find(is_booted)
     }
@@ -64,7 +64,7 @@ impl Rules<'_> {
         } else {
             "at an earlier copy that is still kept"
         };
-        let detail = match self.compute.check_of_copy(point.vps, &point.profile) {
+        let detail = match self.compute.health_check_of_copy(point.vps, &point.profile) {
             ServiceCheck::Sip(port) => {
                 format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")
             }
@@ -77,7 +77,7 @@ impl Rules<'_> {
 
     /// Records the result of an ending drill on its snapshot. If that is the newest backup, the
     /// retention rule now removes older backups.
-    pub(in crate::decide::compute) fn record_check_result(
+    pub(in crate::decide::compute) fn record_restore_test(
         &self,
         job: &Job,
         ending: &JobOutcome,
@@ -95,8 +95,8 @@ impl Rules<'_> {
             }
             // That says nothing about a backup, and its proof is repeated.
             JobOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
-                if self.compute.proof_cycle().is_some()
-                    && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.is_checked) =>
+                if self.compute.restore_test_cycle().is_some()
+                    && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.tests_each_backup) =>
             {
                 None
             }
@@ -111,17 +111,17 @@ impl Rules<'_> {
             };
             leftovers.extend(self.surplus_backups(dataset, &all, has_passed));
         }
-        events.extend(verdict.map(|problem| self.point_checked_event(point, problem)));
+        events.extend(verdict.map(|problem| self.point_tested_event(point, problem)));
     }
 
-    pub(in crate::decide::compute) fn point_checked_event(
+    pub(in crate::decide::compute) fn point_tested_event(
         &self,
         point: &Point,
         problem: Option<Problem>,
     ) -> Event {
         let (subject, host, keeper) =
             (self.compute.subject_of(point), point.place.host, point.keeper.clone());
-        PointChecked { subject, point: point.id, host, keeper, problem }.into()
+        RecoveryPointTested { subject, point: point.id, host, keeper, problem }.into()
     }
 
     /// Queues one mail if these events show that snapshots were lost, or that a rollback has failed

@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Needs;
-use crate::decide::compute::state::copies::Proofs;
+use crate::decide::compute::state::copies::TestTimes;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
@@ -20,40 +20,40 @@ const REST_FACTOR: u32 = 3;
 /// A proof is late once it has been due for a quarter of its cycle, and at least this long.
 const MIN_GRACE: Duration = Duration::from_secs(2 * 86_400);
 
-impl Proofs {
+impl TestTimes {
     fn due_at(&self, cycle: Duration) -> Timestamp {
-        self.proven_at.map_or(self.since.after(cycle.min(FIRST_DELAY)), |at| at.after(cycle))
+        self.passed_at.map_or(self.since.after(cycle.min(FIRST_DELAY)), |at| at.after(cycle))
     }
 
     /// An attempt that has failed is repeated after a day.
     pub(super) fn next_attempt(&self, cycle: Duration) -> Timestamp {
-        let failed_at = self.tried_at.filter(|_| self.proven_at < self.tried_at);
+        let failed_at = self.tried_at.filter(|_| self.passed_at < self.tried_at);
         failed_at.map_or_else(|| self.due_at(cycle), |at| at.after(cycle.min(DAY)))
     }
 }
 
 impl Compute {
     /// The time between two proofs of a server's backups; `None`: backups are not proven.
-    pub fn proof_cycle(&self) -> Option<Duration> {
-        Some(Duration::from_secs(u64::from(self.defaults()?.proof_minutes?) * 60))
+    pub fn restore_test_cycle(&self) -> Option<Duration> {
+        Some(Duration::from_secs(u64::from(self.defaults()?.restore_test_minutes?) * 60))
     }
 
-    pub(super) fn is_overdue(&self, proofs: &Proofs, cycle: Duration, now: Timestamp) -> bool {
-        MIN_GRACE.max(cycle / 4) < now.since(proofs.due_at(cycle).max(self.proof_cycle_set_at))
+    pub(super) fn is_overdue(&self, times: &TestTimes, cycle: Duration, now: Timestamp) -> bool {
+        MIN_GRACE.max(cycle / 4) < now.since(times.due_at(cycle).max(self.restore_test_cycle_set_at))
     }
 
     /// Whether a test boot of a server's backups is late, or the check of a repository that has them.
-    pub fn has_late_proof(&self, vps: &Vps, now: Timestamp) -> bool {
-        self.proof_cycle().is_some_and(|cycle| {
-            vps.proofs.iter().any(|(dataset, proofs)| {
-                self.is_overdue(proofs, cycle, now) || self.has_late_check(dataset, now)
+    pub fn has_late_restore_test(&self, vps: &Vps, now: Timestamp) -> bool {
+        self.restore_test_cycle().is_some_and(|cycle| {
+            vps.backup_tests.iter().any(|(dataset, times)| {
+                self.is_overdue(times, cycle, now) || self.has_late_check(dataset, now)
             })
         })
     }
 
     /// Whether the last test boot of a server's backups has failed, or their repository is damaged.
-    pub fn has_failed_proof(&self, vps: &Vps) -> bool {
-        vps.proofs.keys().any(|dataset| {
+    pub fn has_failed_restore_test(&self, vps: &Vps) -> bool {
+        vps.backup_tests.keys().any(|dataset| {
             self.backups_in(vps, dataset).find_map(|backup| self.has_passed(backup)) == Some(false)
                 || self.repository(dataset).is_some_and(|state| state.checks.damage().is_some())
         })
@@ -65,21 +65,21 @@ impl Compute {
         points.filter(move |point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset))
     }
 
-    fn has_time_for_proof(&self, host: HostId, now: Timestamp) -> bool {
+    fn has_time_for_restore_test(&self, host: HostId, now: Timestamp) -> bool {
         self.rests_until.get(&host).is_none_or(|until| *until <= now)
             && !self.is_away(host)
-            && self.open_jobs().all(|job| job.at.host != host || !matches!(job.work, JobKind::Drill { .. }))
+            && self.open_jobs().all(|job| job.at.host != host || !matches!(job.work, JobKind::RestoreTest { .. }))
     }
 
     /// The backups that wait for a proof, each with the time since which it does.
-    pub(super) fn backups_to_prove(&self, now: Timestamp) -> Vec<(Timestamp, &Point)> {
-        let Some(cycle) = self.proof_cycle() else { return Vec::new() };
+    pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &Point)> {
+        let Some(cycle) = self.restore_test_cycle() else { return Vec::new() };
         let free = self.datasets().filter(|dataset| {
-            self.has_time_for_proof(dataset.place.host, now) && !self.is_repository_busy(&dataset.name)
+            self.has_time_for_restore_test(dataset.place.host, now) && !self.is_repository_busy(&dataset.name)
         });
         let due = free.flat_map(|dataset| {
             self.servers().filter_map(move |vps| {
-                let at = Some(vps.proofs.get(&dataset.name)?.next_attempt(cycle)).filter(|at| *at <= now)?;
+                let at = Some(vps.backup_tests.get(&dataset.name)?.next_attempt(cycle)).filter(|at| *at <= now)?;
                 Some((at, self.backups_in(vps, &dataset.name).next()?))
             })
         });
@@ -94,31 +94,31 @@ impl Compute {
             return;
         };
         self.rests_until.insert(job.at.host, at.after(DAY.min(at.since(job.started_at) * REST_FACTOR)));
-        if let Some(proofs) = self.servers.get_mut(&vps).and_then(|vps| vps.proofs.get_mut(&dataset)) {
+        if let Some(times) = self.servers.get_mut(&vps).and_then(|vps| vps.backup_tests.get_mut(&dataset)) {
             let has_passed = matches!(job.end, Some((_, JobOutcome::Completed)));
-            (proofs.tried_at, proofs.proven_at) = (Some(at), has_passed.then_some(at).or(proofs.proven_at));
+            (times.tried_at, times.passed_at) = (Some(at), has_passed.then_some(at).or(times.passed_at));
         }
     }
 }
 
 impl Vps {
     /// When one of its backups was last restored and booted.
-    pub fn proven_at(&self) -> Option<Timestamp> {
-        self.proofs.values().filter_map(|proofs| proofs.proven_at).max()
+    pub fn backup_tested_at(&self) -> Option<Timestamp> {
+        self.backup_tests.values().filter_map(|times| times.passed_at).max()
     }
 }
 
 impl Rules<'_> {
     /// Starts the proof that has waited longest. If that has no room, the others take turns.
-    pub(in crate::decide::compute) fn prove_backup(&self) -> Option<Vec<Event>> {
-        let (now, due) = (self.now.clock, self.compute.backups_to_prove(self.now.clock));
+    pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
+        let (now, due) = (self.now.clock, self.compute.backups_to_test(self.now.clock));
         let turn = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
         due.iter().min_by_key(|(at, _)| at).into_iter().chain(due.get(turn)).find_map(|(_, backup)| {
             let place =
                 self.place_for_copy_of(backup, Needs { nics: &[], ..Needs::of(&backup.profile) }).ok()?;
             self.need_memory(place.host, backup.profile.memory_bytes, 0).ok()?;
             let is_free =
-                self.compute.has_time_for_proof(place.host, now) && !self.compute.is_nearly_full(&place);
+                self.compute.has_time_for_restore_test(place.host, now) && !self.compute.is_nearly_full(&place);
             is_free.then(|| self.start_test_boot(backup).ok())?
         })
     }
