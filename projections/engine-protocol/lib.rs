@@ -33,7 +33,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, ServiceCheck, Stop,
+    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, HealthCheckSetting, Stop,
     StoreKind, TestCall, VpsOption,
 };
 use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
@@ -66,8 +66,8 @@ pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::vitals::{
-    Ask, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
-    Pause, PoolFault, PoolFlaw, PoolVitals, Question, Reply, ServerVitals, SnapshotTrouble, Vitals,
+    HealthProbe, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
+    Pause, PoolFault, PoolFlaw, PoolVitals, HealthCheck, HealthCheckResult, ServerVitals, SnapshotTrouble, Vitals,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -194,8 +194,8 @@ pub struct RunConfig {
     #[serde(default)]
     pub expects_sip: bool,
     /// What [`EngineRequest::TestBoot`] asks; `None`: SIP on its usual port.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub test_check: Option<ServiceCheck>,
+    #[serde(rename = "test_check", default, skip_serializing_if = "is_default")]
+    pub test_health_check: Option<HealthCheckSetting>,
     /// The call that [`EngineRequest::TestBoot`] makes once the server has passed its check.
     #[serde(default, skip_serializing_if = "is_default")]
     pub test_call: Option<Box<TestCallOrder>>,
@@ -256,7 +256,8 @@ pub enum EngineRequest {
     /// [`EngineResponse::Vitals`], without a wait for a guest or a disk.
     Vitals,
     /// Checks these servers side by side. Answered by [`EngineResponse::Replies`] within 4 s.
-    Ask(Vec<Question>),
+    #[serde(rename = "Ask")]
+    CheckHealth(Vec<HealthCheck>),
     /// Sends one bare ACK for each connection through the running server's own port, so that the
     /// peer notices that the connection is dead. Takes about a millisecond for each.
     Wake(VpsId, RunConfig, Vec<DeadConnection>),
@@ -508,7 +509,8 @@ pub enum EngineResponse {
     /// The state of servers and pools.
     Vitals(Vitals),
     /// The reply to each question, in their order.
-    Replies(Vec<(VpsId, Reply)>),
+    #[serde(rename = "Replies")]
+    HealthCheckResults(Vec<(VpsId, HealthCheckResult)>),
     /// The size of each pool.
     Space(Vec<Space>),
     /// The disk space, memory and CPU that a virtual server uses.

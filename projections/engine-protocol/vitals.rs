@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use log_format::event::ServiceCheck;
+use log_format::event::HealthCheckSetting;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -230,17 +230,18 @@ pub enum PoolFault {
 /// A check of one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Question {
+pub struct HealthCheck {
     /// The virtual server.
     pub vps: VpsId,
     /// How it is checked.
-    pub ask: Ask,
+    #[serde(rename = "ask")]
+    pub probe: HealthProbe,
 }
 
 /// How a server is checked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub enum Ask {
+pub enum HealthProbe {
     /// An OPTIONS request, over UDP and then TCP. Any SIP response counts.
     Sip {
         /// The address to ask, which for a machine must be on its first card; `None` for a
@@ -255,20 +256,20 @@ pub enum Ask {
     Gateway(NicConfig),
 }
 
-impl Ask {
+impl HealthProbe {
     /// The question of a check; `None` if it names none.
-    pub fn of(check: ServiceCheck, card: Option<NicConfig>) -> Option<Self> {
+    pub fn of(check: HealthCheckSetting, card: Option<NicConfig>) -> Option<Self> {
         match check {
-            ServiceCheck::Sip(port) => Some(Self::Sip { card, port }),
-            ServiceCheck::Command(line) => Some(Self::Command(line)),
-            ServiceCheck::Auto | ServiceCheck::Off => None,
+            HealthCheckSetting::Sip(port) => Some(Self::Sip { card, port }),
+            HealthCheckSetting::Command(line) => Some(Self::Command(line)),
+            HealthCheckSetting::Auto | HealthCheckSetting::Off => None,
         }
     }
 }
 
 /// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reply {
+pub enum HealthCheckResult {
     /// The server has answered. SIP has taken the phones' way: through its port, from outside its
     /// subnet.
     Answered,
@@ -286,16 +287,16 @@ pub enum Reply {
 
 impl crate::EngineResponse {
     /// The result of a test boot, or of a snapshot, whose server has given this reply.
-    pub const fn of_reply(reply: Reply) -> Self {
+    pub const fn of_health_check(reply: HealthCheckResult) -> Self {
         match reply {
-            Reply::Answered => Self::Reached,
-            Reply::Nearby | Reply::WithoutGateway => Self::Tried { answers_sip: true },
-            Reply::Silent | Reply::Unknown => Self::Tried { answers_sip: false },
+            HealthCheckResult::Answered => Self::Reached,
+            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => Self::Tried { answers_sip: true },
+            HealthCheckResult::Silent | HealthCheckResult::Unknown => Self::Tried { answers_sip: false },
         }
     }
 }
 
-impl Reply {
+impl HealthCheckResult {
     /// Whether the server has answered on any way.
     pub const fn is_alive(self) -> bool {
         matches!(self, Self::Answered) || self.is_only_nearby()

@@ -37,7 +37,7 @@ mod locks;
 mod migration;
 mod output;
 pub(crate) mod prefetch;
-mod questions;
+mod health_checks;
 mod renewals;
 mod repository;
 mod requests;
@@ -86,7 +86,7 @@ use self::filters::Filters;
 use self::floods::Floods;
 use self::leases::Leases;
 use self::locks::ServerLocks;
-use self::questions::{PrivateLinks, RunningChecks};
+use self::health_checks::{PrivateLinks, RunningChecks};
 use self::renewals::Renewals;
 use self::routing::Router;
 use self::runs::Runs;
@@ -152,7 +152,7 @@ pub(crate) struct Service {
     test_calls: test_call::RunningCalls,
     checks: RunningChecks,
     private_links: PrivateLinks,
-    check_traffic: questions::CheckTraffic,
+    check_traffic: health_checks::CheckTraffic,
     meters: Meters,
     disk_counts: DiskCounts,
     busiest: Busiest,
@@ -231,7 +231,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         test_calls: test_call::RunningCalls::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),
-        check_traffic: questions::CheckTraffic::default(),
+        check_traffic: health_checks::CheckTraffic::default(),
         meters: Meters::default(),
         disk_counts: DiskCounts::default(),
         busiest: Busiest::default(),

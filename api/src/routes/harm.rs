@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, CallRetention, Dataset, InboundPorts, PortRange, ServiceCheck, Standing,
+    AddressList, CallRetention, Dataset, InboundPorts, PortRange, HealthCheckSetting, Standing,
 };
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
@@ -107,8 +107,8 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
     let mut named = Vec::new();
     for vps in views.compute.servers() {
         let port = match views.compute.required_check(vps) {
-            Some(ServiceCheck::Sip(port)) => Some(port),
-            Some(ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_)) | None => {
+            Some(HealthCheckSetting::Sip(port)) => Some(port),
+            Some(HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_)) | None => {
                 views.compute.sip_port(vps.id)
             }
         };

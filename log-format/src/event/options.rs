@@ -10,7 +10,7 @@ use thiserror::Error;
 use super::named::named;
 use super::{
     AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, InboundPorts,
-    OtherServers, OwnFailover, Reachability, ServiceCheck, Swap, TollStop, TrunkPrefixes, Trunks, VpsSpec,
+    OtherServers, OwnFailover, Reachability, HealthCheckSetting, Swap, TollStop, TrunkPrefixes, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
 
@@ -80,7 +80,7 @@ vps_options! {
     /// The further addresses with which the server may send.
     AllowedAddresses(AllowedAddresses) = allowed_addresses, level 9;
     /// How the server's host checks that it serves.
-    Check(ServiceCheck) = check, level 10;
+    Check(HealthCheckSetting) = check, level 10;
     /// Whether the server is restarted when it stays silent.
     RestartWhenSilent(bool) = restart_when_silent, level 10;
     /// The place of the server in a failover and at a boot of its host: a higher one comes first.

@@ -16,7 +16,8 @@ pub const DEFAULT_SIP_PORT: u16 = 5060;
 
 /// How a server's service is checked.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub enum ServiceCheck {
+#[serde(rename = "ServiceCheck")]
+pub enum HealthCheckSetting {
     /// With OPTIONS, once the server has spoken SIP.
     #[default]
     Auto,
@@ -28,7 +29,7 @@ pub enum ServiceCheck {
     Command(String),
 }
 
-impl ServiceCheck {
+impl HealthCheckSetting {
     /// The most bytes of a command.
     pub const MAX_COMMAND_BYTES: usize = 512;
 
@@ -50,8 +51,8 @@ impl ServiceCheck {
     }
 }
 
-/// It leaves a command's line out: see [`ServiceCheck::with_line`].
-impl Display for ServiceCheck {
+/// It leaves a command's line out: see [`HealthCheckSetting::with_line`].
+impl Display for HealthCheckSetting {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Auto => out.write_str("auto"),
@@ -65,12 +66,12 @@ impl Display for ServiceCheck {
 /// The error for text that is no check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("use auto, off, sip, sip:5080, or one line of up to 512 bytes such as 'command:pidof asterisk'")]
-pub struct ParseCheckError;
+pub struct ParseHealthCheckError;
 
-impl FromStr for ServiceCheck {
-    type Err = ParseCheckError;
+impl FromStr for HealthCheckSetting {
+    type Err = ParseHealthCheckError;
 
-    fn from_str(text: &str) -> Result<Self, ParseCheckError> {
+    fn from_str(text: &str) -> Result<Self, ParseHealthCheckError> {
         let (word, rest) =
             text.split_once(':').map_or((text, None), |(word, rest)| (word, Some(rest.trim())));
         let check = match (word.trim().to_ascii_lowercase().as_str(), rest) {
@@ -81,7 +82,7 @@ impl FromStr for ServiceCheck {
             ("command", Some(line)) => Some(Self::Command(line.to_owned())),
             _ => None,
         };
-        check.filter(Self::is_valid).ok_or(ParseCheckError)
+        check.filter(Self::is_valid).ok_or(ParseHealthCheckError)
     }
 }
 
@@ -218,13 +219,13 @@ mod tests {
             ("command: test -e a:b", "command:test -e a:b"),
         ];
         for (typed, written) in right {
-            assert_eq!(typed.parse::<ServiceCheck>().unwrap().with_line(), written);
+            assert_eq!(typed.parse::<HealthCheckSetting>().unwrap().with_line(), written);
         }
         let long = format!("command:{}", "x".repeat(513));
         for wrong in
             ["", "sip:", "sip:0", "sip:65536", "off:1", "command", "command: ", "command:a\nb", &long]
         {
-            assert_eq!(wrong.parse::<ServiceCheck>(), Err(ParseCheckError), "{wrong}");
+            assert_eq!(wrong.parse::<HealthCheckSetting>(), Err(ParseHealthCheckError), "{wrong}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolVitals, SnapshotTrouble};
-use log_format::event::{Alert, Mac, PoolRef, ServiceCheck, StoreKind, SubjectKind, VpsOption};
+use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
@@ -331,7 +331,7 @@ fn of_server(
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
 
-fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&ServiceCheck>) -> Option<Alert> {
+fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
     let name = about.name();
     let (output, restart) = (
         format!("`palisade server logs {name}` shows its output"),
@@ -341,7 +341,7 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Serv
         ServerCondition::Starting | ServerCondition::Running => return None,
         ServerCondition::Silent => {
             let text = match check {
-                Some(ServiceCheck::Sip(port)) => format!("{name} does not answer SIP on port {port}"),
+                Some(HealthCheckSetting::Sip(port)) => format!("{name} does not answer SIP on port {port}"),
                 Some(_) | None => format!("{name} fails its health check command"),
             };
             let remedy = format!(

@@ -1,8 +1,8 @@
 //! What a host asks a server: in a health check, before a snapshot, and in a restore test.
 
-use engine_protocol::{Arrival, Ask, EngineRequest, NicConfig, RunConfig};
+use engine_protocol::{Arrival, HealthProbe, EngineRequest, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, ServiceCheck, VpsSpec};
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, VpsSpec};
 
 use super::servers::{Action, restore_test_copy_fence, fence, run_config};
 use crate::decide::{Compute, Job, Vps};
@@ -11,18 +11,18 @@ pub(super) fn probed_snapshot(compute: &Compute, job: &Job) -> Option<Action> {
     let vps = compute.vps(job.vps()?)?;
     // A question to a machine changes its port, so only one that has a check gets it.
     let may_ask = vps.profile.engine == EngineKind::Lxc || compute.required_check(vps).is_some();
-    let ask = question_of(compute, vps, compute.health_check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
-    Some(Action::Probed(vps.id, ask, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
+    let probe = health_probe_of(compute, vps, compute.health_check_of_copy(vps.id, &vps.profile)).filter(|_| may_ask);
+    Some(Action::Probed(vps.id, probe, EngineRequest::Snapshot(fence(compute, vps.id)?, job.snapshot_point())))
 }
 
 /// What a host asks one of its servers for a check; `None` if that is none.
-pub fn question_of(compute: &Compute, vps: &Vps, check: ServiceCheck) -> Option<Ask> {
-    Ask::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
+pub fn health_probe_of(compute: &Compute, vps: &Vps, check: HealthCheckSetting) -> Option<HealthProbe> {
+    HealthProbe::of(check, run_config(compute, &vps.profile, &vps.place.pool).card)
 }
 
 /// Asks whether a server has the gateway of its first card; `None` if it has no card.
-pub fn gateway_question(compute: &Compute, vps: &Vps) -> Option<Ask> {
-    card_of(compute, vps).map(Ask::Gateway)
+pub fn gateway_probe(compute: &Compute, vps: &Vps) -> Option<HealthProbe> {
+    card_of(compute, vps).map(HealthProbe::Gateway)
 }
 
 /// The address at which a host calls one of its servers.
@@ -39,7 +39,7 @@ pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     definition.expects_sip =
         point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
     let check = compute.health_check_of_copy(job.vps()?, &profile);
-    definition.test_check = Some(check).filter(|check| *check != ServiceCheck::Sip(DEFAULT_SIP_PORT));
+    definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(restore_test_copy_fence(job), definition))
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use engine_protocol::{Admitted, Inbound, with_usual_sip_ports};
 use ipnet::IpNet;
-use log_format::event::{PortRange, ServiceCheck, VpsOption, VpsSpec};
+use log_format::event::{PortRange, HealthCheckSetting, VpsOption, VpsSpec};
 use log_format::time::Timestamp;
 
 use crate::decide::{PairStanding, Vps};
@@ -32,7 +32,7 @@ pub fn sip_ports(cluster: &[PortRange], profile: &VpsSpec) -> Vec<PortRange> {
 
 fn own_sip_ports(profile: &VpsSpec) -> Vec<PortRange> {
     let mut ports = Vec::new();
-    if let Some(ServiceCheck::Sip(port)) = VpsOption::check(&profile.options) {
+    if let Some(HealthCheckSetting::Sip(port)) = VpsOption::check(&profile.options) {
         ports.push(PortRange::single(*port));
     }
     let outside = VpsOption::reachability(&profile.options).and_then(|granted| granted.outside());

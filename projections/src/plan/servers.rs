@@ -13,7 +13,7 @@ use super::checks::{probed_snapshot, test_boot};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, Ask, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
@@ -62,7 +62,7 @@ pub enum Action {
     Both(EngineRequest, EngineRequest),
     /// Put the question of a server's check, if it has one, and send [`EngineRequest::Snapshot`].
     /// The step's result says whether this server has answered.
-    Probed(VpsId, Option<Ask>, EngineRequest),
+    Probed(VpsId, Option<HealthProbe>, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
     /// Take the snapshot of a routine copy, and transfer it.
@@ -680,7 +680,7 @@ pub fn run_config(compute: &Compute, profile: &VpsSpec, pool: &str) -> RunConfig
             .collect(),
         name_servers: compute.name_servers_of(profile),
         expects_sip: false,
-        test_check: None,
+        test_health_check: None,
         test_call: None,
         outside: compute
             .forwards()

@@ -11,7 +11,7 @@ use engine_protocol::fencing::{
 };
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, FenceStageSet, GuestPath, HostFault, JobKind, LeftoverKind, Mac, Output, ServiceCheck, Step,
+    Condition, FenceStageSet, GuestPath, HostFault, JobKind, LeftoverKind, Mac, Output, HealthCheckSetting, Step,
     VpsNetwork,
 };
 use log_format::ids::{Epoch, HostId, JobId};
@@ -79,8 +79,8 @@ impl Watch {
         let target = |vps: &Vps| {
             let fence = compute.fence_of(vps.id)?;
             let port = match compute.required_check(vps)? {
-                ServiceCheck::Sip(port) => port,
-                ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_) => {
+                HealthCheckSetting::Sip(port) => port,
+                HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_) => {
                     compute.sip_port(vps.id)?
                 }
             };

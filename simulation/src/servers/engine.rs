@@ -283,7 +283,7 @@ impl Engine {
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
             | EngineRequest::Vitals
-            | EngineRequest::Ask(_)
+            | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)
@@ -345,7 +345,7 @@ impl Engine {
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
             | EngineRequest::Vitals
-            | EngineRequest::Ask(_)
+            | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)
             | EngineRequest::HideResets(_)

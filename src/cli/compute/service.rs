@@ -5,7 +5,7 @@ use api_types::compute::{
     FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words,
 };
 use clap::Args;
-use log_format::event::ServiceCheck;
+use log_format::event::HealthCheckSetting;
 
 use super::{NameArguments, format_time, is_on, resource_path};
 use crate::ask::{Received, get};
@@ -68,7 +68,7 @@ pub(super) struct Checks {
     /// The health check: `sip[:PORT]` with OPTIONS, `command:LINE` inside a container, `off`, or
     /// `auto` (OPTIONS once the server has used SIP, as for a new server)
     #[arg(long, value_name = "CHECK")]
-    check: Option<ServiceCheck>,
+    check: Option<HealthCheckSetting>,
     /// Whether a server that keeps failing its health check is restarted, three times a day at most
     /// and never while it sends RTP. It is on for a new telephone system from a template
     #[arg(long, value_name = "on|off", value_parser = ["on", "off"], hide_possible_values = true)]

@@ -10,8 +10,8 @@ use std::net::{IpAddr, SocketAddr};
 use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
-    AddressProbe, Ask, Contents, DeadConnection, EchoAccount, EngineRequest, HiddenResets, LeaseGrant,
-    NicConfig, Question, RunConfig, ServerSource, TestCallOrder,
+    AddressProbe, HealthProbe, Contents, DeadConnection, EchoAccount, EngineRequest, HiddenResets, LeaseGrant,
+    NicConfig, HealthCheck, RunConfig, ServerSource, TestCallOrder,
 };
 use log_format::event::{EngineKind, Mac, Problem, TestAccount, VpsSpec};
 
@@ -25,7 +25,7 @@ const MAX_HOST_NAME: usize = 63;
 /// The most characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
 const MAX_NAME_SERVERS: usize = 128;
-const MAX_QUESTIONS: usize = 4_096;
+const MAX_HEALTH_CHECKS: usize = 4_096;
 const MAX_GATEWAYS: usize = 16_384;
 /// The most bytes in the source of an image: the limit of Linux for a path.
 const MAX_SOURCE_BYTES: usize = 4_096;
@@ -36,7 +36,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Reconfigure(_, given)
         | EngineRequest::TestBoot(_, given) => check_definition(given),
         EngineRequest::Check(needs) => check_definition(&needs.definition),
-        EngineRequest::Ask(questions) => check_questions(questions),
+        EngineRequest::CheckHealth(health_checks) => validate_health_checks(health_checks),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
         EngineRequest::TestCall(_, card, order) => check_card(card).and(check_test_call(order)),
         EngineRequest::Wake(_, given, dead) => check_definition(given).and(check_wake(given, dead)),
@@ -60,8 +60,8 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
         EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_renewed(renewed),
-        EngineRequest::Counters(servers) if servers.len() > MAX_QUESTIONS => {
-            Err(invalid(format!("a host asks about at most {MAX_QUESTIONS} servers at once")))
+        EngineRequest::Counters(servers) if servers.len() > MAX_HEALTH_CHECKS => {
+            Err(invalid(format!("a host asks about at most {MAX_HEALTH_CHECKS} servers at once")))
         }
         EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
             Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
@@ -155,15 +155,15 @@ fn check_probe(probe: &AddressProbe) -> Result<(), Problem> {
     Ok(())
 }
 
-fn check_questions(questions: &[Question]) -> Result<(), Problem> {
-    if questions.len() > MAX_QUESTIONS {
-        return Err(invalid(format!("a host asks at most {MAX_QUESTIONS} servers at once")));
+fn validate_health_checks(health_checks: &[HealthCheck]) -> Result<(), Problem> {
+    if health_checks.len() > MAX_HEALTH_CHECKS {
+        return Err(invalid(format!("a host asks at most {MAX_HEALTH_CHECKS} servers at once")));
     }
     // A command is checked where it runs, so that a bad one costs no other server its reply.
-    questions.iter().try_for_each(|question| match &question.ask {
-        Ask::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
-        Ask::Gateway(card) => check_card(card),
-        Ask::Command(_) => Ok(()),
+    health_checks.iter().try_for_each(|health_check| match &health_check.probe {
+        HealthProbe::Sip { card, .. } => card.as_ref().map_or(Ok(()), check_card),
+        HealthProbe::Gateway(card) => check_card(card),
+        HealthProbe::Command(_) => Ok(()),
     })
 }
 

@@ -60,7 +60,7 @@ impl Service {
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
-            EngineRequest::Ask(questions) => Ok(EngineResponse::Replies(self.ask(questions))),
+            EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),
             EngineRequest::Tolls(vps, given, orders) => self.end_tolls(vps, &given, &orders).map(done),
             EngineRequest::TestCall(vps, card, order) => self.test_call(vps, &card, order).map(called),

@@ -4,8 +4,8 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Ask, EngineResponse, Fence, Reply, RunConfig};
-use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, ServiceCheck};
+use engine_protocol::{HealthProbe, EngineResponse, Fence, HealthCheckResult, RunConfig};
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, HealthCheckSetting};
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
@@ -68,7 +68,7 @@ impl Service {
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&place, guest.as_ref(), &definition, context));
-        let order = order.filter(|_| reply == Ok(Reply::Answered));
+        let order = order.filter(|_| reply == Ok(HealthCheckResult::Answered));
         let call = order.and_then(|order| self.call_copy(fence.vps, &definition, &order, context));
         self.private_links.forget_isolated(fence.vps);
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
@@ -76,7 +76,7 @@ impl Service {
         if is_test_boot(&place) {
             end_test_boot(&place)?;
         }
-        reply.map(|reply| call.map_or(EngineResponse::of_reply(reply), EngineResponse::Called))
+        reply.map(|reply| call.map_or(EngineResponse::of_health_check(reply), EngineResponse::Called))
     }
 
     /// The best reply of a server in a test boot. Fails if the server exits.
@@ -86,16 +86,16 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
         context: &CallContext,
-    ) -> Result<Reply, Problem> {
+    ) -> Result<HealthCheckResult, Problem> {
         let start = Instant::now();
-        let check = definition.test_check.clone().unwrap_or(ServiceCheck::Sip(DEFAULT_SIP_PORT));
+        let check = definition.test_health_check.clone().unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.card.is_some();
-        let ask = Ask::of(check, definition.card.clone()).filter(|_| can_be_asked);
+        let ask = HealthProbe::of(check, definition.card.clone()).filter(|_| can_be_asked);
         let boot_limit = engine(definition.engine).boot_limit();
         let mut patience = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut mender = Mender::default();
         let mut next_look = Duration::ZERO;
-        let mut best = Reply::Silent;
+        let mut best = HealthCheckResult::Silent;
         let mut alive_at = None;
         loop {
             context.check()?;
@@ -106,7 +106,7 @@ impl Service {
             let waited = start.elapsed();
             let process = guest.main_process().and_then(|main| Process::open(main.identity.0));
             let is_over = match (alive_at, &mut patience) {
-                _ if best == Reply::Answered => MIN_TEST_BOOT_TIME <= waited,
+                _ if best == HealthCheckResult::Answered => MIN_TEST_BOOT_TIME <= waited,
                 (Some(at), _) => at + OUTSIDE_PATIENCE <= waited,
                 (None, Some(patience)) => {
                     patience.note(process.as_ref().is_some_and(Process::is_any_thread_active));
@@ -130,7 +130,7 @@ impl Service {
                     alive_at = None;
                 }
             }
-            if let Some(ask) = ask.as_ref().filter(|_| best != Reply::Answered) {
+            if let Some(ask) = ask.as_ref().filter(|_| best != HealthCheckResult::Answered) {
                 let reply = self.ask_isolated(place, guest, ask)?;
                 if reply.is_alive() {
                     best = reply;

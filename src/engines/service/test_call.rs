@@ -11,7 +11,7 @@ use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
 use log_format::ids::VpsId;
 use traffic::test_call::{Caller, call};
 
-use super::questions::{misses_gateway, way_inside};
+use super::health_checks::{misses_gateway, way_inside};
 use super::{Service, guest};
 use crate::context::CallContext;
 use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};

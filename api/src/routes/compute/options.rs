@@ -3,7 +3,7 @@
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, CpuModel,
-    Cpus, HomeCountry, OtherServers, OwnFailover, ServiceCheck, Swap, TrunkPrefixes, Trunks, VpsOption,
+    Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, VpsOption,
 };
 use projections::decide::quoted;
 
@@ -157,7 +157,7 @@ fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
     })
 }
 
-pub(super) fn parse_check(typed: &str) -> Result<ServiceCheck, ApiError> {
+pub(super) fn parse_check(typed: &str) -> Result<HealthCheckSetting, ApiError> {
     typed.parse().map_err(|advice| {
         ApiError::invalid_field("check", format!("{} is no check; {advice}", quoted(typed)))
     })

@@ -385,8 +385,8 @@ fn neighbours() -> Vec<Event> {
 /// The kinds and variants of level 10.
 fn service() -> Vec<Event> {
     let plain = profile(BackupExclusion::Never);
-    let command = ServiceCheck::Command("pidof asterisk".to_owned());
-    let changed = [ServiceCheck::Auto, ServiceCheck::Off, ServiceCheck::Sip(5_080), command].map(|check| {
+    let command = HealthCheckSetting::Command("pidof asterisk".to_owned());
+    let changed = [HealthCheckSetting::Auto, HealthCheckSetting::Off, HealthCheckSetting::Sip(5_080), command].map(|check| {
         let options = vec![VpsOption::Check(check), VpsOption::RestartWhenSilent(true)];
         let after = VpsSpec { options, ..plain.clone() };
         VpsChanged { vps: VPS, after, before: plain.clone(), is_live: false }.into()

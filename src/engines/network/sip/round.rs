@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
 use std::time::{Duration, Instant};
 
-use engine_protocol::Reply;
+use engine_protocol::HealthCheckResult;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
@@ -55,12 +55,12 @@ pub(crate) struct Leg {
 /// A reply, with the software that it has named.
 #[derive(Clone)]
 pub(crate) struct Answer {
-    pub(crate) reply: Reply,
+    pub(crate) reply: HealthCheckResult,
     pub(crate) software: Option<String>,
 }
 
-impl From<Reply> for Answer {
-    fn from(reply: Reply) -> Self {
+impl From<HealthCheckResult> for Answer {
+    fn from(reply: HealthCheckResult) -> Self {
         Self { reply, software: None }
     }
 }
@@ -107,7 +107,7 @@ enum Tcp {
 /// Asks all targets, and returns their replies in the same order. The calling thread is left in
 /// another network namespace, so it must have no other work.
 pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
-    let (start, mut replies) = (Instant::now(), vec![Reply::Unknown.into(); targets.len()]);
+    let (start, mut replies) = (Instant::now(), vec![HealthCheckResult::Unknown.into(); targets.len()]);
     let (mut waiting, mut open) = (targets.iter().zip(&mut replies).enumerate(), Vec::new());
     loop {
         let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
@@ -135,7 +135,7 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
 
 impl<'a> Inquiry<'a> {
     fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Self {
-        answer.reply = Reply::Silent;
+        answer.reply = HealthCheckResult::Silent;
         let mut inquiry =
             Self { target, answer, began: Instant::now(), id, outside: None, nearby: Nearby::Untried };
         inquiry.outside = inquiry.open(target.outside.as_ref(), "a");
@@ -145,13 +145,13 @@ impl<'a> Inquiry<'a> {
     /// Sends a request on a leg. If the host cannot, silence says nothing about the server.
     fn open(&mut self, leg: Option<&'a Leg>, suffix: &str) -> Option<Exchange<'a>> {
         Exchange::begin(leg?, format!("{}{suffix}", self.id)).unwrap_or_else(|_| {
-            self.note(Reply::Unknown.into());
+            self.note(HealthCheckResult::Unknown.into());
             None
         })
     }
 
     fn note(&mut self, answer: Answer) {
-        if answer.reply.is_alive() || self.answer.reply == Reply::Silent {
+        if answer.reply.is_alive() || self.answer.reply == HealthCheckResult::Silent {
             *self.answer = answer;
         }
     }
@@ -165,7 +165,7 @@ impl<'a> Inquiry<'a> {
     fn advance(&mut self, is_ready: bool) {
         if let Some(answer) = self.outside.as_mut().and_then(|exchange| exchange.outcome(is_ready)) {
             self.outside = None;
-            if answer.reply == Reply::Answered {
+            if answer.reply == HealthCheckResult::Answered {
                 self.nearby = Nearby::Closed;
             }
             self.note(answer);
@@ -177,8 +177,8 @@ impl<'a> Inquiry<'a> {
         }
         match &mut self.nearby {
             Nearby::Open(exchange) => match exchange.outcome(is_ready) {
-                Some(Answer { reply: Reply::Answered, software }) => {
-                    self.note(Answer { reply: Reply::Nearby, software });
+                Some(Answer { reply: HealthCheckResult::Answered, software }) => {
+                    self.note(Answer { reply: HealthCheckResult::Nearby, software });
                     self.nearby = Nearby::Settled(Instant::now());
                     // The PBX may have begun to listen only after the first request.
                     if self.outside.is_none() {
@@ -258,7 +258,7 @@ impl<'a> Exchange<'a> {
 
     /// The answer, once it is settled.
     fn outcome(&mut self, is_ready: bool) -> Option<Answer> {
-        let reply = self.advance(is_ready).unwrap_or(Some(Reply::Unknown))?;
+        let reply = self.advance(is_ready).unwrap_or(Some(HealthCheckResult::Unknown))?;
         Some(Answer { reply, software: self.software.take() })
     }
 
@@ -279,9 +279,9 @@ impl<'a> Exchange<'a> {
     }
 
     /// Reads what has come and sends what is due. Returns the reply once it is settled.
-    fn advance(&mut self, is_ready: bool) -> io::Result<Option<Reply>> {
+    fn advance(&mut self, is_ready: bool) -> io::Result<Option<HealthCheckResult>> {
         if is_ready && (self.is_answered_over_udp() || self.is_answered_over_tcp()) {
-            return Ok(Some(Reply::Answered));
+            return Ok(Some(HealthCheckResult::Answered));
         }
         let waited = self.began.elapsed();
         if RETRANSMISSIONS.get(self.retransmissions).is_some_and(|due| *due <= waited) {
@@ -291,7 +291,7 @@ impl<'a> Exchange<'a> {
         if self.udp.is_none() || TCP_AFTER <= waited {
             self.try_tcp()?;
         }
-        Ok((self.awaited().count() == 0 || ANSWER_TIMEOUT <= waited).then_some(Reply::Silent))
+        Ok((self.awaited().count() == 0 || ANSWER_TIMEOUT <= waited).then_some(HealthCheckResult::Silent))
     }
 
     fn is_answered_over_udp(&mut self) -> bool {

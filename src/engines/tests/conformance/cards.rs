@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use engine_protocol::{Ask, EngineRequest, NicConfig, Reply, RunConfig};
+use engine_protocol::{HealthProbe, EngineRequest, NicConfig, HealthCheckResult, RunConfig};
 use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
 
 use crate::host::{Host, fence, image, mac, make, make_template, need_root, running, wait_until};
 use crate::machines::empty_disk;
-use crate::questions::ask;
+use crate::health_checks::check_health;
 
 /// Card 0 is on br9, card 1 on br8, and so on. The gateways end in 254 and fe.
 fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
@@ -172,8 +172,8 @@ fn a_machine_gets_its_cards_and_processors_at_its_start() {
 
 fn its_gateway_is_asked_for_in_its_name(host: &Host) {
     let card = with(host, &[(0, "10.9.0.1")], None).card.unwrap();
-    let reply = || ask(host, &[(1, Ask::Gateway(card.clone()))])[0];
-    wait_until("the gateway answers", || reply() == Reply::Answered);
+    let reply = || check_health(host, &[(1, HealthProbe::Gateway(card.clone()))])[0];
+    wait_until("the gateway answers", || reply() == HealthCheckResult::Answered);
     host.run("ip address delete 10.9.0.254/24 dev br9");
-    wait_until("the gateway is silent", || reply() == Reply::Silent);
+    wait_until("the gateway is silent", || reply() == HealthCheckResult::Silent);
 }

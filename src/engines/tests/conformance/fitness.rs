@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use engine_protocol::{Ask, EngineRequest, EngineResponse, Needs};
+use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, Needs};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, point, vps, wait_until};
@@ -82,8 +82,8 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
     need_root!();
     let host = Host::new(StoreKind::Btrfs);
     let answers = |number| {
-        let question = Ask::Sip { card: host.definition(number).card, port: 5060 };
-        crate::questions::ask(&host, &[(number, question)])[0].is_only_nearby()
+        let question = HealthProbe::Sip { card: host.definition(number).card, port: 5060 };
+        crate::health_checks::check_health(&host, &[(number, question)])[0].is_only_nearby()
     };
     host.ok(make_template(fence(1), "registrar"));
     host.ok(make_template(fence(2), "busybox"));

@@ -242,7 +242,7 @@ impl Host {
             memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
             may_emulate: true,
             expects_sip: false,
-            test_check: None,
+            test_health_check: None,
             test_call: None,
             outside: None,
             more_addresses: Vec::new(),

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use engine_protocol::Reply::{Answered, Nearby, Silent, Unknown};
-use engine_protocol::{Ask, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
+use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown};
+use engine_protocol::{HealthProbe, Contents, EngineRequest, EngineResponse, Isolation, RunConfig, Running};
 use log_format::event::{
     AddressFilter, Filtered, InboundPorts, PortRange, PortRule, ProblemCode, Protocol, StoreKind,
     Virtualization, VpsOption,
@@ -18,7 +18,7 @@ use crate::host::{
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
 use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
-use crate::questions::{ask, count_on_bridge, is_bridge_quiet, sip};
+use crate::health_checks::{check_health, count_on_bridge, is_bridge_quiet, sip};
 use crate::wake::a_machine_s_peers_are_woken;
 
 /// Takes its address from the kernel, serves a shell, and waits for the power button.
@@ -127,7 +127,7 @@ fn it_is_unplugged_at_the_end_of_its_lease(host: &mut Host) {
     wait_for_clock(end);
     assert!(!host.reaches("10.9.0.1"));
     host.start_engine_service(&[]);
-    assert_eq!((host.running(), ask(host, &question)), (vec![running(1)], vec![Unknown]));
+    assert_eq!((host.running(), check_health(host, &question)), (vec![running(1)], vec![Unknown]));
     renew(host, HOUR, &[1]);
     wait_until("it is plugged in again", || host.reaches("10.9.0.1"));
     assert_eq!(host.process(1, "qemu.pid"), qemu);
@@ -157,15 +157,15 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
         let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(card, port)));
         // It has a default route only for IPv4.
         let reply = if card.gateway.is_ipv4() { Answered } else { Nearby };
-        wait_until("it answers over UDP and TCP", || ask(host, &questions) == [reply, reply, Silent]);
+        wait_until("it answers over UDP and TCP", || check_health(host, &questions) == [reply, reply, Silent]);
     }
-    assert_eq!(ask(host, &[(1, Ask::Command("true".to_owned()))]), [Unknown]);
+    assert_eq!(check_health(host, &[(1, HealthProbe::Command("true".to_owned()))]), [Unknown]);
     assert!(is_bridge_quiet(host));
     assert_eq!(filtered_under(host, &isolation, 1), before);
 
     filtered_under(host, &Isolation::default(), 1);
     a_machine_s_peers_are_woken(host, &in_mode(host, 1, AddressFilter::On));
-    wait_until("it still answers", || ask(host, &[(1, sip(&cards[0], 5_060))]) == [Answered]);
+    wait_until("it still answers", || check_health(host, &[(1, sip(&cards[0], 5_060))]) == [Answered]);
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");

@@ -38,7 +38,7 @@ mod nat;
 mod not_run;
 mod pairs;
 mod ports;
-mod questions;
+mod health_checks;
 mod quotas;
 mod restic;
 mod rollback;

@@ -71,10 +71,10 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report(send_engine_request(engines, planned, order.clone(), None).await)
         }
         Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
-        Action::Probed(vps, ask, snapshot) => {
-            let reply = engines.ask(*vps, ask.clone()).await;
+        Action::Probed(vps, probe, snapshot) => {
+            let reply = engines.check_health(*vps, probe.clone()).await;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
-            planned.report(taken.map(|_| EngineResponse::of_reply(reply)))
+            planned.report(taken.map(|_| EngineResponse::of_health_check(reply)))
         }
         Action::Remote(job) => planned.report_step(engines.run_remote_step(*job).await),
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),

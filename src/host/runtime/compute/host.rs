@@ -13,7 +13,7 @@ use config::Config;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{
-    ArchiveRequest, Ask, EngineRequest, EngineResponse, Holding, PortVisits, Progress, Question, Reply,
+    ArchiveRequest, HealthProbe, EngineRequest, EngineResponse, Holding, PortVisits, Progress, HealthCheck, HealthCheckResult,
     Space, TransferRequest, Usage,
 };
 use engines::{Client, since_boot, streams};
@@ -165,11 +165,11 @@ impl EngineHost {
     }
 
     /// Puts the question of a check to one of this host's servers.
-    pub(super) async fn ask(&self, vps: VpsId, ask: Option<Ask>) -> Reply {
-        let Some(ask) = ask else { return Reply::Unknown };
-        match self.query(EngineRequest::Ask(vec![Question { vps, ask }])).await {
-            Ok(EngineResponse::Replies(replies)) => replies.first().map_or(Reply::Unknown, |(_, own)| *own),
-            Ok(_) | Err(_) => Reply::Unknown,
+    pub(super) async fn check_health(&self, vps: VpsId, probe: Option<HealthProbe>) -> HealthCheckResult {
+        let Some(probe) = probe else { return HealthCheckResult::Unknown };
+        match self.query(EngineRequest::CheckHealth(vec![HealthCheck { vps, probe }])).await {
+            Ok(EngineResponse::HealthCheckResults(replies)) => replies.first().map_or(HealthCheckResult::Unknown, |(_, own)| *own),
+            Ok(_) | Err(_) => HealthCheckResult::Unknown,
         }
     }
 

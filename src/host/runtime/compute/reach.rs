@@ -5,11 +5,11 @@ mod arrival;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Ask, EngineRequest, EngineResponse, Reply};
+use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, HealthCheckResult};
 use log_format::event::{Output, Problem, ProblemCode, Step};
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
-use projections::plan::checks::{gateway_question, question_of};
+use projections::plan::checks::{gateway_probe, health_probe_of};
 use tokio::time::sleep;
 
 use self::arrival::{Arrival, Reach};
@@ -25,8 +25,8 @@ const LIVE_LIMIT: Duration = Duration::from_secs(45);
 struct Moved {
     vps: VpsId,
     addresses: Vec<IpAddr>,
-    check: Ask,
-    gateway: Option<Ask>,
+    check: HealthProbe,
+    gateway: Option<HealthProbe>,
     is_live: bool,
     arrival: Arrival,
 }
@@ -43,8 +43,8 @@ impl EngineHost {
         Some(Moved {
             vps: vps.id,
             addresses: vps.profile.addresses().map(|own| own.address).collect(),
-            check: question_of(compute, vps, compute.required_check(vps)?)?,
-            gateway: gateway_question(compute, vps),
+            check: health_probe_of(compute, vps, compute.required_check(vps)?)?,
+            gateway: gateway_probe(compute, vps),
             is_live: job.is_live(),
             arrival: Arrival::new(answered_unknown_sources, limit, is_moved_by_hook),
         })
@@ -79,19 +79,19 @@ impl EngineHost {
     }
 
     async fn reach_of(&self, moved: &Moved) -> Reach {
-        let reply = self.ask(moved.vps, Some(moved.check.clone())).await;
+        let reply = self.check_health(moved.vps, Some(moved.check.clone())).await;
         // An answer to SIP from outside has needed the gateway, unless the guest remembers it.
-        let is_proven = reply == Reply::Answered && matches!(moved.check, Ask::Sip { .. }) && !moved.is_live;
-        if !is_proven && self.ask(moved.vps, moved.gateway.clone()).await == Reply::Silent {
+        let is_proven = reply == HealthCheckResult::Answered && matches!(moved.check, HealthProbe::Sip { .. }) && !moved.is_live;
+        if !is_proven && self.check_health(moved.vps, moved.gateway.clone()).await == HealthCheckResult::Silent {
             return Reach::NoGateway;
         }
         match reply {
-            Reply::Answered => Reach::Outside,
-            Reply::Nearby => Reach::Nearby,
-            Reply::WithoutGateway => Reach::NoGateway,
-            Reply::Silent => Reach::Silent,
-            Reply::Unknown if self.has_ended(moved.vps).await => Reach::Ended,
-            Reply::Unknown => Reach::Unknown,
+            HealthCheckResult::Answered => Reach::Outside,
+            HealthCheckResult::Nearby => Reach::Nearby,
+            HealthCheckResult::WithoutGateway => Reach::NoGateway,
+            HealthCheckResult::Silent => Reach::Silent,
+            HealthCheckResult::Unknown if self.has_ended(moved.vps).await => Reach::Ended,
+            HealthCheckResult::Unknown => Reach::Unknown,
         }
     }
 
@@ -110,17 +110,17 @@ impl EngineHost {
     }
 
     /// Remembers how a server has answered before its update. Returns whether it has at all.
-    pub(super) fn note_reply_before_update(&self, job: JobId, reply: Reply) -> bool {
+    pub(super) fn note_reply_before_update(&self, job: JobId, reply: HealthCheckResult) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
         reached.retain(|id| views.compute.job(*id).is_some_and(|job| job.end.is_none()));
-        reached.extend((reply == Reply::Answered).then_some(job));
+        reached.extend((reply == HealthCheckResult::Answered).then_some(job));
         reply.is_alive()
     }
 
     /// A reply after an update, for its verdict. One from nearby is enough for a server that dropped
     /// strangers before, or that has answered a phone since the command's end.
-    pub(super) fn judge_reply_after_update(&self, job: JobId, addresses: &[IpAddr], reply: Reply) -> Reply {
+    pub(super) fn judge_reply_after_update(&self, job: JobId, addresses: &[IpAddr], reply: HealthCheckResult) -> HealthCheckResult {
         if !reply.is_only_nearby() {
             return reply;
         }
@@ -131,6 +131,6 @@ impl EngineHost {
         let was_reached = lock(&self.reached_before_update).contains(&job);
         let has_served = ended_at.is_some_and(|at| self.has_served_since(addresses, at));
         // `Silent` would say that the PBX was away, and that its trunks must register again.
-        if was_reached && !has_served { Reply::Unknown } else { Reply::Answered }
+        if was_reached && !has_served { HealthCheckResult::Unknown } else { HealthCheckResult::Answered }
     }
 }

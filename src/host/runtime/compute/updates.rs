@@ -9,11 +9,11 @@ use std::time::Duration;
 use api::packages;
 use api::ports::{GuestSession, UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
-use engine_protocol::{Ask, Reply};
+use engine_protocol::{HealthProbe, HealthCheckResult};
 use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
 use log_format::ids::{JobId, VpsId};
 use log_format::time::Timestamp;
-use projections::plan::checks::question_of;
+use projections::plan::checks::health_probe_of;
 use sensors::service::Summary;
 use tokio::time::{sleep, timeout};
 
@@ -34,7 +34,7 @@ const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
 struct Update {
     vps: VpsId,
     addresses: Vec<IpAddr>,
-    ask: Option<Ask>,
+    probe: Option<HealthProbe>,
     boot_limit: Duration,
     command: UpdateCommand,
     run: Option<CommandRun>,
@@ -66,7 +66,7 @@ impl EngineHost {
             Some(Update {
                 vps: vps.id,
                 addresses: vps.profile.addresses().map(|own| own.address).collect(),
-                ask: compute.required_check(vps).and_then(|check| question_of(compute, vps, check)),
+                probe: compute.required_check(vps).and_then(|check| health_probe_of(compute, vps, check)),
                 boot_limit: vps.boot_limit(),
                 command: compute.update_of(job)?.clone(),
                 run: job.command_run().cloned(),
@@ -88,7 +88,7 @@ impl EngineHost {
         let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.note_reply_before_update(job, self.ask(update.vps, update.ask.clone()).await);
+        let answers = self.note_reply_before_update(job, self.check_health(update.vps, update.probe.clone()).await);
         let (before, mut output, mut silent_at) =
             (serving(answers, &self.summary_of(&update)), Vec::new(), None);
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
@@ -135,9 +135,9 @@ impl EngineHost {
         update: &Update,
         silent_at: &mut Option<Timestamp>,
     ) -> std::convert::Infallible {
-        while silent_at.is_none() && matches!(update.ask, Some(Ask::Sip { .. })) {
+        while silent_at.is_none() && matches!(update.probe, Some(HealthProbe::Sip { .. })) {
             let asked_at = self.host.clocks.now().wall;
-            if self.ask(update.vps, update.ask.clone()).await == Reply::Silent {
+            if self.check_health(update.vps, update.probe.clone()).await == HealthCheckResult::Silent {
                 *silent_at = Some(asked_at);
             }
             sleep(ASK_INTERVAL).await;
@@ -157,8 +157,8 @@ impl EngineHost {
         let (mut wait, began) = (Wait::new(run, update.boot_limit), self.host.clocks.now().monotonic);
         loop {
             let asked_at = self.host.clocks.now().wall;
-            let reply = self.ask(update.vps, update.ask.clone()).await;
-            let drops_unknown_sources = reply == Reply::Nearby;
+            let reply = self.check_health(update.vps, update.probe.clone()).await;
+            let drops_unknown_sources = reply == HealthCheckResult::Nearby;
             let reply = self.judge_reply_after_update(job, &update.addresses, reply);
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {

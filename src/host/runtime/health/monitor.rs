@@ -11,12 +11,12 @@ use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, Question, Reply, ServerVitals, Vitals,
+    Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, HealthCheck, HealthCheckResult, ServerVitals, Vitals,
 };
 use engines::Client;
 use futures_util::FutureExt;
 use log_format::event::{
-    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, ServiceCheck, SubjectKind, VpsOption,
+    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, HealthCheckSetting, SubjectKind, VpsOption,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -28,7 +28,7 @@ use projections::decide::{
     Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
     VpsState,
 };
-use projections::plan::checks::question_of;
+use projections::plan::checks::health_probe_of;
 use projections::read::{Hosting, ReadModels};
 use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
@@ -62,7 +62,7 @@ const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 #[derive(Default)]
 struct Watched {
     watch: Watch,
-    check: Option<ServiceCheck>,
+    check: Option<HealthCheckSetting>,
     /// The port of an OPTIONS request whose answer the log does not know yet.
     new_port: Option<u16>,
     /// Whether a run has ended on this host, so that the present one has not come by a live move.
@@ -80,7 +80,7 @@ impl Watched {
     /// the port of that traffic if the check is left to the host.
     fn hear(&mut self, vps: &Vps, summary: &Summary, now: Now) -> Option<u16> {
         let (chosen, (at, port)) = (VpsOption::check(&vps.profile.options), summary.served?);
-        if matches!(chosen, None | Some(ServiceCheck::Off)) || chosen == Some(&ServiceCheck::Sip(port)) {
+        if matches!(chosen, None | Some(HealthCheckSetting::Off)) || chosen == Some(&HealthCheckSetting::Sip(port)) {
             self.watch.served(now.wall.since(at), now.monotonic);
         }
         chosen.is_none().then_some(port)
@@ -88,9 +88,9 @@ impl Watched {
 
     /// The check that is to be made now. A server that is required to pass none is asked only once
     /// it has been heard to speak SIP.
-    fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<ServiceCheck> {
+    fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
         let port = heard_on.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
-        let check = self.check.clone().or(port.map(ServiceCheck::Sip))?;
+        let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
         self.watch.ask_if_due(self.check.is_some() || self.is_awaited, now).then(|| {
             self.new_port = port.filter(|_| self.check.is_none());
             check
@@ -114,7 +114,7 @@ struct Look {
     health: HostHealth,
     facts: OwnFacts,
     findings: Findings,
-    questions: Vec<Question>,
+    health_checks: Vec<HealthCheck>,
     reports: Vec<Report>,
 }
 
@@ -123,7 +123,7 @@ pub(crate) struct ServiceMonitor {
     sensors: Arc<SensorState>,
     engines: Client,
     servers: BTreeMap<VpsId, Watched>,
-    asking: Option<JoinHandle<Vec<(VpsId, Reply)>>>,
+    asking: Option<JoinHandle<Vec<(VpsId, HealthCheckResult)>>>,
     /// The commands of an earlier look that are on their way. Looks go on without a leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
@@ -265,7 +265,7 @@ impl ServiceMonitor {
         let heard_on = watched.hear(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
-            look.questions.extend(due.and_then(|check| question(blocks, vps, check)));
+            look.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
         }
         let condition =
             vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
@@ -464,11 +464,11 @@ impl ServiceMonitor {
         }
     }
 
-    fn act_on(&mut self, Look { health, findings, questions, reports, .. }: Look) {
+    fn act_on(&mut self, Look { health, findings, health_checks, reports, .. }: Look) {
         let host = Arc::clone(&self.shared.host);
         self.shared.publish(health);
-        if !questions.is_empty() {
-            self.asking = Some(tokio::spawn(ask(self.engines.clone(), questions)));
+        if !health_checks.is_empty() {
+            self.asking = Some(tokio::spawn(check_health(self.engines.clone(), health_checks)));
         }
         let changes = self.tracker.changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
         let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
@@ -545,15 +545,15 @@ fn pool_news(compute: &Compute, this: HostId, pools: &[PoolVitals]) -> Vec<Repor
         .collect()
 }
 
-fn question(blocks: Blocks<'_>, vps: &Vps, check: ServiceCheck) -> Option<Question> {
-    Some(Question { vps: vps.id, ask: question_of(&blocks.views.compute, vps, check)? })
+fn health_check(blocks: Blocks<'_>, vps: &Vps, check: HealthCheckSetting) -> Option<HealthCheck> {
+    Some(HealthCheck { vps: vps.id, probe: health_probe_of(&blocks.views.compute, vps, check)? })
 }
 
 /// An engine service that fails says nothing about the servers.
-async fn ask(engines: Client, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
-    let unknown = questions.iter().map(|question| (question.vps, Reply::Unknown)).collect();
-    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::Ask(questions))).await;
-    if let Ok(Ok(EngineResponse::Replies(replies))) = answer { replies } else { unknown }
+async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(VpsId, HealthCheckResult)> {
+    let unknown = health_checks.iter().map(|health_check| (health_check.vps, HealthCheckResult::Unknown)).collect();
+    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::CheckHealth(health_checks))).await;
+    if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer { replies } else { unknown }
 }
 
 fn endings(vitals: &ServerVitals, now: Timestamp) -> Option<VpsEndings> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::ports::ServerCondition;
 use api_types::compute::Reach;
-use engine_protocol::{Reply, ServerVitals};
+use engine_protocol::{HealthCheckResult, ServerVitals};
 use sensors::service::{Summary, TrunkState};
 
 /// How long after its last answer, or the last question, a server is asked again.
@@ -128,22 +128,22 @@ impl Watch {
     }
 
     /// Takes the reply to the last question, unless that was put to an earlier run.
-    pub(super) fn replied(&mut self, reply: Reply) {
+    pub(super) fn replied(&mut self, reply: HealthCheckResult) {
         let Some(asked) = self.asked_at else { return };
-        self.is_unreachable = reply == Reply::Unknown;
-        self.lacks_gateway = reply == Reply::WithoutGateway;
-        self.has_answered_unknown_sources |= reply == Reply::Answered;
+        self.is_unreachable = reply == HealthCheckResult::Unknown;
+        self.lacks_gateway = reply == HealthCheckResult::WithoutGateway;
+        self.has_answered_unknown_sources |= reply == HealthCheckResult::Answered;
         self.nearby_since = reply.is_only_nearby().then(|| self.nearby_since.unwrap_or(asked));
         match reply {
-            Reply::Answered => self.answered(asked),
-            Reply::Nearby | Reply::WithoutGateway if self.may_drop_unknown_sources(asked) => self.answered(asked),
-            Reply::Silent | Reply::Nearby | Reply::WithoutGateway
+            HealthCheckResult::Answered => self.answered(asked),
+            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway if self.may_drop_unknown_sources(asked) => self.answered(asked),
+            HealthCheckResult::Silent | HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway
                 if self.answered_at.is_none_or(|at| at < asked) =>
             {
                 self.misses = Some((self.misses.map_or(asked, |(first, _)| first), asked));
             }
-            Reply::Silent | Reply::Nearby | Reply::WithoutGateway => {}
-            Reply::Unknown => self.misses = None,
+            HealthCheckResult::Silent | HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => {}
+            HealthCheckResult::Unknown => self.misses = None,
         }
     }
 
@@ -295,7 +295,7 @@ mod tests {
                 watch.served(Duration::ZERO, seconds(at));
             }
             if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if answers(at) { Reply::Answered } else { Reply::Silent });
+                watch.replied(if answers(at) { HealthCheckResult::Answered } else { HealthCheckResult::Silent });
             }
             (at, watch.condition(Some(&vitals(at)), Some(BOOT_LIMIT)))
         };
@@ -330,7 +330,7 @@ mod tests {
                 watch.served(Duration::ZERO, seconds(at));
             }
             if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if at < open_until { Reply::Answered } else { Reply::Nearby });
+                watch.replied(if at < open_until { HealthCheckResult::Answered } else { HealthCheckResult::Nearby });
             }
         }
         let condition = watch.condition(Some(&vitals(600)), Some(BOOT_LIMIT));
@@ -374,7 +374,7 @@ mod tests {
 
     #[test]
     fn an_answer_from_nearby_is_evidence_only_on_a_network_without_a_gateway() {
-        let is_answering = |replies: &[Reply]| {
+        let is_answering = |replies: &[HealthCheckResult]| {
             let mut watch = Watch::default();
             for (reply, at) in replies.iter().zip((0..).step_by(4)) {
                 watch.follow_run(Some(seconds(at)), seconds(at));
@@ -383,9 +383,9 @@ mod tests {
             }
             watch.is_answering(seconds(10))
         };
-        assert!(is_answering(&[Reply::WithoutGateway]));
-        assert!(!is_answering(&[Reply::Nearby]));
-        assert!(!is_answering(&[Reply::Answered, Reply::WithoutGateway]));
+        assert!(is_answering(&[HealthCheckResult::WithoutGateway]));
+        assert!(!is_answering(&[HealthCheckResult::Nearby]));
+        assert!(!is_answering(&[HealthCheckResult::Answered, HealthCheckResult::WithoutGateway]));
     }
 
     #[test]
@@ -394,7 +394,7 @@ mod tests {
         assert!(!watch.follow_run(Some(seconds(500)), seconds(10)));
         assert!(watch.ask_if_due(true, seconds(10)));
         assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
-        watch.replied(Reply::Answered);
+        watch.replied(HealthCheckResult::Answered);
         watch.served(seconds(2), seconds(12));
         assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
         assert_eq!(watch.condition(Some(&vitals(1)), None), ServerCondition::Running);
@@ -407,7 +407,7 @@ mod tests {
         watch.follow_run(Some(seconds(1)), seconds(12));
         assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
         assert!(watch.ask_if_due(true, seconds(12)));
-        watch.replied(Reply::Nearby);
+        watch.replied(HealthCheckResult::Nearby);
         assert!(!watch.is_answering(seconds(12)));
     }
 

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point,
-    RecoveryPointTested, Problem, ProblemCode, ServiceCheck, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
+    RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -21,11 +21,11 @@ impl Compute {
     }
 
     /// What a copy of a server with these settings is asked: the server's own check, or else SIP.
-    pub fn health_check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> ServiceCheck {
+    pub fn health_check_of_copy(&self, vps: VpsId, settings: &VpsSpec) -> HealthCheckSetting {
         match VpsOption::check(&settings.options) {
-            Some(chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_))) => chosen.clone(),
-            Some(ServiceCheck::Auto | ServiceCheck::Off) | None => {
-                ServiceCheck::Sip(self.sip_port(vps).unwrap_or(DEFAULT_SIP_PORT))
+            Some(chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_))) => chosen.clone(),
+            Some(HealthCheckSetting::Auto | HealthCheckSetting::Off) | None => {
+                HealthCheckSetting::Sip(self.sip_port(vps).unwrap_or(DEFAULT_SIP_PORT))
             }
         }
     }
@@ -65,10 +65,10 @@ impl Rules<'_> {
             "at an earlier copy that is still kept"
         };
         let detail = match self.compute.health_check_of_copy(point.vps, &point.profile) {
-            ServiceCheck::Sip(port) => {
+            HealthCheckSetting::Sip(port) => {
                 format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")
             }
-            ServiceCheck::Auto | ServiceCheck::Off | ServiceCheck::Command(_) => {
+            HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_) => {
                 format!("the copy started, but failed the command of its check, which {name} passed {when}")
             }
         };

@@ -3,7 +3,7 @@
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, CopyEvery, Cpus, DEFAULT_PROCESSES,
-    EngineKind, Mac, OtherServers, Privilege, Reachability, ServiceCheck, TollStop, TrunkPrefixes, Trunks,
+    EngineKind, Mac, OtherServers, Privilege, Reachability, HealthCheckSetting, TollStop, TrunkPrefixes, Trunks,
     VpsOption, VpsSpec,
 };
 
@@ -43,7 +43,7 @@ impl Rules<'_> {
             self.check_disk_of_machine(spec, &option)?;
             self.refuse_lifted_disk_limit(spec, &option)?;
             self.check_safety(spec, &option)?;
-            if matches!(option, VpsOption::Check(ServiceCheck::Command(_))) && !spec.options.contains(&option)
+            if matches!(option, VpsOption::Check(HealthCheckSetting::Command(_))) && !spec.options.contains(&option)
             {
                 self.rights.need(Privilege::VpsEnter)?;
             }
@@ -276,7 +276,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::Io(mbps) | VpsOption::Bandwidth(mbps), _) => {
             (MAX_MBPS < *mbps).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
         }
-        (VpsOption::Check(ServiceCheck::Command(_)), EngineKind::Qemu) => {
+        (VpsOption::Check(HealthCheckSetting::Command(_)), EngineKind::Qemu) => {
             Some("cannot be run in a virtual machine; use sip or sip:PORT")
         }
         (VpsOption::Check(check), _) => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, JobKind, JobStarted, ServiceCheck, SipAnswered,
+    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, JobKind, JobStarted, HealthCheckSetting, SipAnswered,
     VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -43,22 +43,22 @@ impl Compute {
     }
 
     /// The check that a server has to pass; `None`: its silence is no fault.
-    pub fn required_check(&self, vps: &Vps) -> Option<ServiceCheck> {
+    pub fn required_check(&self, vps: &Vps) -> Option<HealthCheckSetting> {
         match VpsOption::check(&vps.profile.options).cloned().unwrap_or_default() {
-            ServiceCheck::Auto => {
+            HealthCheckSetting::Auto => {
                 let is_telephone_system = TELEPHONE_TEMPLATES.contains(&vps.profile.origin.as_str());
                 let port = self.sip_port(vps.id).or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
-                port.map(ServiceCheck::Sip)
+                port.map(HealthCheckSetting::Sip)
             }
-            ServiceCheck::Off => None,
-            chosen @ (ServiceCheck::Sip(_) | ServiceCheck::Command(_)) => Some(chosen),
+            HealthCheckSetting::Off => None,
+            chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_)) => Some(chosen),
         }
     }
 
     /// Whether a server has to pass a check, and is known to have SIP.
     pub fn is_telephone_system(&self, vps: &Vps) -> bool {
         self.required_check(vps)
-            .is_some_and(|check| matches!(check, ServiceCheck::Sip(_)) || self.sip_port(vps.id).is_some())
+            .is_some_and(|check| matches!(check, HealthCheckSetting::Sip(_)) || self.sip_port(vps.id).is_some())
     }
 
     /// The port on which a server has answered its host's OPTIONS.

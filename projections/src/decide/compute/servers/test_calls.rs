@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{
     DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, JobKind, JobOutcome, Privilege, Problem,
-    ProblemCode, Protocol, ServiceCheck, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
+    ProblemCode, Protocol, HealthCheckSetting, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
     TestCallOccasion, TestCallSet, TestCallSetting,
 };
 use log_format::ids::{JobId, SecretId, VpsId};
@@ -103,7 +103,7 @@ impl Compute {
 
     /// The port to which a server's test calls go.
     pub fn test_call_port(&self, vps: &Vps) -> u16 {
-        if let Some(ServiceCheck::Sip(port)) = self.required_check(vps) {
+        if let Some(HealthCheckSetting::Sip(port)) = self.required_check(vps) {
             return port;
         }
         self.sip_port(vps.id).unwrap_or(DEFAULT_SIP_PORT)

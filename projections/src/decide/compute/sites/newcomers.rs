@@ -2,7 +2,7 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention, ServiceCheck,
+    Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
     SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, VpsId};
@@ -138,7 +138,7 @@ impl Rules<'_> {
         self.check_partition(&partition)?;
         let named = VpsSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
         self.check_name_is_free(&named.name)?;
-        if matches!(VpsOption::check(&named.options), Some(ServiceCheck::Command(_))) {
+        if matches!(VpsOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
             self.rights.need(Privilege::VpsEnter)?;
         }
         let old = self.admitted(&self.checked_foreign_spec(&named, &partition)?, original)?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::Reply;
+use engine_protocol::HealthCheckResult;
 use log_format::event::{CommandRun, Serving};
 use log_format::time::Timestamp;
 use sensors::service::{Summary, Trunk, TrunkState};
@@ -51,13 +51,13 @@ impl Wait {
     /// Takes a reply with the time of its question. Returns the verdict once there is one.
     pub(super) fn see(
         &mut self,
-        reply: Reply,
+        reply: HealthCheckResult,
         asked_at: Timestamp,
         summary: &Summary,
         waited: Duration,
     ) -> Option<Result<(), String>> {
-        let (before, now) = (self.before, serving(reply == Reply::Answered, summary));
-        self.silent_at = self.silent_at.or((reply == Reply::Silent).then_some(asked_at));
+        let (before, now) = (self.before, serving(reply == HealthCheckResult::Answered, summary));
+        self.silent_at = self.silent_at.or((reply == HealthCheckResult::Silent).then_some(asked_at));
         let (trunks, peers_limit) = (registered(summary, self.silent_at), self.check_limit + PEERS_LIMIT);
         let (lack, limit) = if before.answers && !now.answers {
             ("it fails its check".to_owned(), self.check_limit)
@@ -97,7 +97,7 @@ mod tests {
         let mut wait = Wait::new(&run, Duration::from_secs(120));
         let look = |second| {
             let (answers, summary) = seen(second);
-            let reply = if answers { Reply::Answered } else { Reply::Silent };
+            let reply = if answers { HealthCheckResult::Answered } else { HealthCheckResult::Silent };
             Some((second, wait.see(reply, at(second), &summary, Duration::from_secs(second))?.err()))
         };
         (0..1_000).find_map(look).unwrap()

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::session::Exec;
-use engine_protocol::{Ask, NicConfig, Question, Reply};
+use engine_protocol::{HealthProbe, NicConfig, HealthCheck, HealthCheckResult};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -54,30 +54,30 @@ pub(super) struct RunningChecks(Mutex<BTreeSet<VpsId>>);
 type Replies = Sender<(usize, Answer)>;
 
 impl Service {
-    pub(super) fn ask(self: &Arc<Self>, questions: Vec<Question>) -> Vec<(VpsId, Reply)> {
+    pub(super) fn check_health(self: &Arc<Self>, health_checks: Vec<HealthCheck>) -> Vec<(VpsId, HealthCheckResult)> {
         let (deadline, runs) = (Instant::now() + REQUEST_TIMEOUT, self.runs.live());
-        let mut replies = Vec::from_iter(questions.iter().map(|question| (question.vps, Reply::Unknown)));
+        let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.vps, HealthCheckResult::Unknown)));
         let ((sender, received), mut by_sip) = (mpsc::channel(), Vec::new());
         let mut cards = BTreeMap::new();
-        for (number, Question { vps, ask }) in questions.into_iter().enumerate() {
+        for (number, HealthCheck { vps, probe }) in health_checks.into_iter().enumerate() {
             let Some(run) = runs.get(&vps) else { continue };
             let slot = (number, sender.clone());
-            match (run.engine, ask) {
-                (_, Ask::Sip { port: 0, .. }) => {}
+            match (run.engine, probe) {
+                (_, HealthProbe::Sip { port: 0, .. }) => {}
                 // No question passes the port of a machine that the kernel has unplugged.
                 (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => {}
-                (_, Ask::Sip { card: Some(card), port }) if card.bridge.is_some() => {
+                (_, HealthProbe::Sip { card: Some(card), port }) if card.bridge.is_some() => {
                     cards.insert(number, card.clone());
                     let target = self.target_or_ask_later((vps, run), (card, port), slot);
                     by_sip.extend(target.map(|target| (number, target)));
                 }
-                (EngineKind::Lxc, Ask::Sip { card, port }) => {
+                (EngineKind::Lxc, HealthProbe::Sip { card, port }) => {
                     by_sip.push((number, target_without_port(&run.pidfd, card.as_ref(), port)));
                 }
-                (EngineKind::Lxc, Ask::Command(line)) => self.ask_by_command((vps, run), line, slot),
-                (EngineKind::Lxc, Ask::Gateway(card)) => self.ask_gateway(vps, run, card, slot),
-                (EngineKind::Qemu, Ask::Gateway(card)) => self.ask_gateway_of_machine(vps, card, slot),
-                (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) => {}
+                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command((vps, run), line, slot),
+                (EngineKind::Lxc, HealthProbe::Gateway(card)) => self.ask_gateway(vps, run, card, slot),
+                (EngineKind::Qemu, HealthProbe::Gateway(card)) => self.ask_gateway_of_machine(vps, card, slot),
+                (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
         let _stay_unknown = spawn_background(self, move |_| ask_by_sip(by_sip, &sender));
@@ -92,12 +92,12 @@ impl Service {
             }
         }
         for (number, card) in cards {
-            if let Some((vps, reply @ Reply::Nearby)) = replies.get_mut(number)
+            if let Some((vps, reply @ HealthCheckResult::Nearby)) = replies.get_mut(number)
                 && let Some(run) = runs.get(vps).filter(|run| run.engine == EngineKind::Lxc)
             {
                 self.forget_link_if_outdated(*vps);
                 if misses_gateway(&run.pidfd, &card) {
-                    *reply = Reply::WithoutGateway;
+                    *reply = HealthCheckResult::WithoutGateway;
                     self.private_links.note_missing_gateway(*vps);
                 }
             }
@@ -143,7 +143,7 @@ impl Service {
         let way = way_inside(&run.pidfd, Some(&card));
         let _stays_unknown = spawn_background(self, move |service| {
             let name = CardNames::read(&service.places.of(vps).folder).name_of(card.number);
-            let reply = way.enter(|| resolve_gateway(&card, &name)).unwrap_or(Reply::Unknown);
+            let reply = way.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
     }
@@ -162,7 +162,7 @@ impl Service {
             let port = ports::tap_name(&place.name, 0);
             let reply =
                 wake::as_guest(&port, (&card, mac), || Ok(resolve_gateway(&card, wake::STAND_IN_CARD)));
-            let _too_late = replies.send((number, reply.unwrap_or(Reply::Unknown).into()));
+            let _too_late = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
         });
     }
 
@@ -171,12 +171,12 @@ impl Service {
         &self,
         place: &InstanceDir,
         guest: &dyn Guest,
-        ask: &Ask,
-    ) -> Result<Reply, Problem> {
-        let Some(main) = guest.main_process() else { return Ok(Reply::Unknown) };
+        probe: &HealthProbe,
+    ) -> Result<HealthCheckResult, Problem> {
+        let Some(main) = guest.main_process() else { return Ok(HealthCheckResult::Unknown) };
         let process = Arc::new(main.pidfd);
-        let target = match (main.engine, ask) {
-            (_, Ask::Sip { card: Some(card), port }) => {
+        let target = match (main.engine, probe) {
+            (_, HealthProbe::Sip { card: Some(card), port }) => {
                 match self.way_to(place.vps, card) {
                     // It has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
@@ -187,20 +187,20 @@ impl Service {
                         .target(&process, card, *port),
                 }
             }
-            (EngineKind::Lxc, Ask::Sip { card: None, port }) => {
+            (EngineKind::Lxc, HealthProbe::Sip { card: None, port }) => {
                 Some(target_without_port(&process, None, *port))
             }
-            (EngineKind::Lxc, Ask::Command(line)) => {
+            (EngineKind::Lxc, HealthProbe::Command(line)) => {
                 return Ok(
-                    start_command(place, line.clone()).map_or(Reply::Unknown, |own| await_command(own).0)
+                    start_command(place, line.clone()).map_or(HealthCheckResult::Unknown, |own| await_command(own).0)
                 );
             }
-            (EngineKind::Qemu, Ask::Sip { .. } | Ask::Command(_)) | (_, Ask::Gateway(_)) => None,
+            (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) | (_, HealthProbe::Gateway(_)) => None,
         };
         let round = || round::ask_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
         let answer =
             thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, round).ok()?.join().ok()?);
-        Ok(answer.map_or(Reply::Unknown, |answer| answer.reply))
+        Ok(answer.map_or(HealthCheckResult::Unknown, |answer| answer.reply))
     }
 
     fn ask_by_command(
@@ -212,13 +212,13 @@ impl Service {
         let mut running = held(&self.checks.0);
         // A command would be frozen with its container, or the last one has outlived its kill.
         if run.pause.is_some() || running.contains(&vps) {
-            let _too_late = replies.send((number, Reply::Silent.into()));
+            let _too_late = replies.send((number, HealthCheckResult::Silent.into()));
             return;
         }
         let work = move |service: &Arc<Self>| {
             let (reply, overdue) = match start_command(&service.places.of(vps), line) {
                 Ok(command) => await_command(command),
-                Err(_) => (Reply::Unknown, None),
+                Err(_) => (HealthCheckResult::Unknown, None),
             };
             if overdue.is_none() {
                 held(&service.checks.0).remove(&vps);
@@ -265,13 +265,13 @@ pub(super) fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
 }
 
 /// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
-fn resolve_gateway(card: &NicConfig, interface: &str) -> Reply {
+fn resolve_gateway(card: &NicConfig, interface: &str) -> HealthCheckResult {
     let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(own, _)| *own == card.gateway));
     let resolve = format!("neighbour replace {} dev {interface} nud none use", card.gateway);
     if !is_known() && network::ip(&resolve).is_err() {
-        return Reply::Unknown;
+        return HealthCheckResult::Unknown;
     }
-    if wait_for(GATEWAY_TIMEOUT, is_known) { Reply::Answered } else { Reply::Silent }
+    if wait_for(GATEWAY_TIMEOUT, is_known) { HealthCheckResult::Answered } else { HealthCheckResult::Silent }
 }
 
 /// Starts a line as the container's root, without input or output.
@@ -286,17 +286,17 @@ fn start_command(place: &InstanceDir, line: String) -> Result<Attached, Problem>
 }
 
 /// Returns the reply, and the command if it still runs. Dropping that kills it.
-fn await_command(command: Attached) -> (Reply, Option<Attached>) {
+fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
     let mut end = [PollFd::from_borrowed_fd(command.exit_descriptor(), PollFlags::IN)];
     if retry_on_intr(|| poll(&mut end, Some(&COMMAND_TIMEOUT))) != Ok(1) {
         // A busy host may not even have started it.
         let has_started = command.command_exit_descriptor().is_some();
-        return (if has_started { Reply::Silent } else { Reply::Unknown }, Some(command));
+        return (if has_started { HealthCheckResult::Silent } else { HealthCheckResult::Unknown }, Some(command));
     }
     match command.finish() {
-        Ok(ending) if ending.code == 0 => (Reply::Answered, None),
-        Ok(ending) if ending.complaint.is_none() => (Reply::Silent, None),
+        Ok(ending) if ending.code == 0 => (HealthCheckResult::Answered, None),
+        Ok(ending) if ending.complaint.is_none() => (HealthCheckResult::Silent, None),
         // LXC cannot enter the container, or that has no shell.
-        Ok(_) | Err(_) => (Reply::Unknown, None),
+        Ok(_) | Err(_) => (HealthCheckResult::Unknown, None),
     }
 }

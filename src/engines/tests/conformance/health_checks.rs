@@ -5,27 +5,27 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::thread;
 
-use engine_protocol::Reply::{Answered, Nearby, Silent, Unknown, WithoutGateway};
-use engine_protocol::{Ask, EngineRequest, EngineResponse, NicConfig, Question, Reply};
+use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown, WithoutGateway};
+use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, NicConfig, HealthCheck, HealthCheckResult};
 use log_format::event::{AddressFilter, InboundPorts, StoreKind, VpsOption};
 
 use crate::host::{Host, fence, mac, make_template, need_root, vps, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 use crate::vitals::{set_frozen, vitals_once};
 
-pub(crate) fn ask(host: &Host, questions: &[(u8, Ask)]) -> Vec<Reply> {
-    let question = |(number, ask): &(u8, Ask)| Question { vps: vps(*number), ask: ask.clone() };
-    let EngineResponse::Replies(replies) =
-        host.ok(EngineRequest::Ask(questions.iter().map(question).collect()))
+pub(crate) fn check_health(host: &Host, health_checks: &[(u8, HealthProbe)]) -> Vec<HealthCheckResult> {
+    let question = |(number, probe): &(u8, HealthProbe)| HealthCheck { vps: vps(*number), probe: probe.clone() };
+    let EngineResponse::HealthCheckResults(replies) =
+        host.ok(EngineRequest::CheckHealth(health_checks.iter().map(question).collect()))
     else {
         panic!("another answer")
     };
-    assert!(replies.iter().map(|(id, _)| *id).eq(questions.iter().map(|(number, _)| vps(*number))));
+    assert!(replies.iter().map(|(id, _)| *id).eq(health_checks.iter().map(|(number, _)| vps(*number))));
     replies.into_iter().map(|(_, reply)| reply).collect()
 }
 
-pub(crate) fn sip(card: &NicConfig, port: u16) -> Ask {
-    Ask::Sip { card: Some(card.clone()), port }
+pub(crate) fn sip(card: &NicConfig, port: u16) -> HealthProbe {
+    HealthProbe::Sip { card: Some(card.clone()), port }
 }
 
 /// Counts the packets from and to the ports 5060 to 5079 that cross a bridge, where a sensor is.
@@ -75,11 +75,11 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(VpsOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
     let (v4, v6) = (definition.card.clone().unwrap(), definition.more_addresses[0].clone());
-    assert_eq!(ask(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
+    assert_eq!(check_health(&host, &[(1, sip(&v4, 5_060))]), [Unknown]);
     host.ok(EngineRequest::Start(fence(1), definition));
     count_on_bridge(&host);
-    wait_until("the registrar answers", || ask(&host, &[(1, sip(&v4, 5_060))]) == [Answered]);
-    let neighbour_search = || ask(&host, &[(1, Ask::Gateway(v6.clone()))]) == [Answered];
+    wait_until("the registrar answers", || check_health(&host, &[(1, sip(&v4, 5_060))]) == [Answered]);
+    let neighbour_search = || check_health(&host, &[(1, HealthProbe::Gateway(v6.clone()))]) == [Answered];
     wait_until("IPv6 is ready", || {
         in_guest(&host, 1, || UdpSocket::bind("[fd09::1]:0").is_ok()) && neighbour_search()
     });
@@ -89,7 +89,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     let (slow, only_tcp, web, _deaf) = (udp(5_070), tcp(5_071), tcp(5_072), [udp(5_073), udp(5_074)]);
     let behind_deaf_udp = tcp(5_074);
     let foreign = NicConfig { address: "10.9.0.77/24".parse().unwrap(), ..v4.clone() };
-    let questions = [
+    let health_checks = [
         ((1, sip(&v6, 5_070)), Answered),
         ((1, sip(&v4, 5_071)), Answered),
         ((1, sip(&v6, 5_072)), Silent),
@@ -97,29 +97,29 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
         ((1, sip(&v6, 5_074)), Answered),
         ((1, sip(&v4, 5_075)), Silent),
         ((1, sip(&foreign, 5_060)), Silent),
-        ((1, Ask::Sip { card: None, port: 5_060 }), Answered),
+        ((1, HealthProbe::Sip { card: None, port: 5_060 }), Answered),
         ((1, sip(&v4, 0)), Unknown),
         ((2, sip(&v4, 5_060)), Unknown),
     ];
-    let (questions, expected): (Vec<_>, Vec<_>) = questions.into_iter().unzip();
+    let (health_checks, expected): (Vec<_>, Vec<_>) = health_checks.into_iter().unzip();
     let servers = [
         thread::spawn(move || answer_the_second_datagram(&slow)),
         thread::spawn(move || answer_one_connection(&only_tcp, b"SIP/2.0 200 OK\r\n\r\n")),
         thread::spawn(move || answer_one_connection(&web, b"HTTP/1.1 400 Bad Request\r\n\r\n")),
         thread::spawn(move || answer_one_connection(&behind_deaf_udp, b"SIP/2.0 503 Busy\r\n\r\n")),
     ];
-    assert_eq!(ask(&host, &questions), expected);
+    assert_eq!(check_health(&host, &health_checks), expected);
     servers.into_iter().for_each(|server| server.join().unwrap());
     assert!(is_bridge_quiet(&host));
     assert_eq!(filtered(&host, 1), []);
 
-    no_customer_pays_for_questions(&host, &v4);
+    no_customer_pays_for_health_checks(&host, &v4);
     the_sources_take_turns(&host, &v4);
     a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(&host, &v4);
     a_new_mac_address_is_followed(&host, &v4);
 }
 
-fn no_customer_pays_for_questions(host: &Host, card: &NicConfig) {
+fn no_customer_pays_for_health_checks(host: &Host, card: &NicConfig) {
     let billed = || {
         let EngineResponse::Counters(all) = host.ok(EngineRequest::Counters(vec![vps(1)])) else {
             panic!("another answer")
@@ -127,7 +127,7 @@ fn no_customer_pays_for_questions(host: &Host, card: &NicConfig) {
         all[0].1.received_bytes.unwrap() + all[0].1.sent_bytes.unwrap()
     };
     let before = billed();
-    assert_eq!(ask(host, &vec![(1, sip(card, 5_060)); 100]), [Answered; 100]);
+    assert_eq!(check_health(host, &vec![(1, sip(card, 5_060)); 100]), [Answered; 100]);
     // They have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
     assert!(billed() - before < 3_000);
     host.run("busybox ping -c 1 -s 5000 10.9.0.1");
@@ -147,7 +147,7 @@ fn the_sources_take_turns(host: &Host, card: &NicConfig) {
             }
         }
     });
-    assert_eq!(ask(host, &vec![(1, sip(card, 5_076)); 20]), [Answered; 20]);
+    assert_eq!(check_health(host, &vec![(1, sip(card, 5_076)); 20]), [Answered; 20]);
     wait_until("twenty sources have asked", || server.is_finished());
 }
 
@@ -157,26 +157,26 @@ fn in_network(host: &Host, line: &str) -> String {
 }
 
 fn a_firewall_or_a_missing_gateway_leaves_the_answer_from_nearby(host: &Host, card: &NicConfig) {
-    let questions = [(1, sip(card, 5_060)), (1, sip(card, 5_075)), (1, Ask::Gateway(card.clone()))];
-    assert_eq!(ask(host, &questions), [Answered, Silent, Answered]);
+    let health_checks = [(1, sip(card, 5_060)), (1, sip(card, 5_075)), (1, HealthProbe::Gateway(card.clone()))];
+    assert_eq!(check_health(host, &health_checks), [Answered, Silent, Answered]);
     in_network(
         host,
         "nft add table ip guest { chain in { type filter hook input priority 0 ; iifname eth0 drop ; } ; }",
     );
-    assert_eq!(ask(host, &questions), [Nearby, Silent, Answered]);
+    assert_eq!(check_health(host, &health_checks), [Nearby, Silent, Answered]);
     in_network(host, "nft delete table ip guest");
 
     host.run("ip address delete 10.9.0.254/24 dev br9");
     in_network(host, "ip neighbour flush dev eth0");
-    assert_eq!(ask(host, &questions), [WithoutGateway, Silent, Silent]);
+    assert_eq!(check_health(host, &health_checks), [WithoutGateway, Silent, Silent]);
     host.run("ip address add 10.9.0.254/24 dev br9");
-    wait_until("it has its gateway again", || ask(host, &questions) == [Answered, Silent, Answered]);
+    wait_until("it has its gateway again", || check_health(host, &health_checks) == [Answered, Silent, Answered]);
 }
 
 fn a_new_mac_address_is_followed(host: &Host, card: &NicConfig) {
     host.ok(EngineRequest::SetMac(fence(1), mac(7)));
     let changed = NicConfig { mac: mac(7), ..card.clone() };
-    wait_until("it answers at its new MAC address", || ask(host, &[(1, sip(&changed, 5_060))]) == [Answered]);
+    wait_until("it answers at its new MAC address", || check_health(host, &[(1, sip(&changed, 5_060))]) == [Answered]);
 }
 
 #[test]
@@ -185,21 +185,21 @@ fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own()
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
     let definition = in_mode(&host, 1, AddressFilter::On);
-    let questions = Vec::from_iter(definition.addresses().map(|card| (1, sip(card, 5_060))));
+    let health_checks = Vec::from_iter(definition.addresses().map(|card| (1, sip(card, 5_060))));
     host.ok(EngineRequest::Start(fence(1), definition));
-    wait_until("the registrar answers", || ask(&host, &questions[..1]) == [Answered]);
+    wait_until("the registrar answers", || check_health(&host, &health_checks[..1]) == [Answered]);
     let routes =
         || in_network(&host, "ip route show default") + &in_network(&host, "ip -6 route show default");
 
     host.shell(1, "ip link set eth0 down; ip address flush dev eth0; ip link set eth0 up");
     wait_until("it has both routes", || routes().contains("10.9.0.254") && routes().contains("fd09::fe"));
-    wait_until("it answers again", || ask(&host, &questions[..1]) == [Answered]);
+    wait_until("it answers again", || check_health(&host, &health_checks[..1]) == [Answered]);
     assert!(host.reaches("fd09::1"));
 
     host.shell(1, "ip route replace default via 10.9.0.99; ip -6 route del default");
     wait_until("it has the route of IPv6 again", || routes().contains("fd09::fe"));
     assert!(routes().contains("10.9.0.99") && !routes().contains("10.9.0.254"));
-    assert_eq!(ask(&host, &questions[..1]), [Nearby]);
+    assert_eq!(check_health(&host, &health_checks[..1]), [Nearby]);
 }
 
 #[test]
@@ -210,16 +210,16 @@ fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
         host.ok(make_template(fence(number), "busybox"));
         host.start(number);
     }
-    let command = |number, line: &str| (number, Ask::Command(line.to_owned()));
+    let command = |number, line: &str| (number, HealthProbe::Command(line.to_owned()));
     let talkative = "dd if=/dev/zero bs=64k count=64 && test $(hostname) = pbx1";
-    let questions =
+    let health_checks =
         [command(1, talkative), command(2, "exit 1"), command(3, "sleep 777"), command(4, "true")];
-    assert_eq!(ask(&host, &questions), [Answered, Silent, Silent, Unknown]);
+    assert_eq!(check_health(&host, &health_checks), [Answered, Silent, Silent, Unknown]);
     wait_until("the late command is killed", || !host.shell(3, "ps").contains("sleep 777"));
-    wait_until("it is asked again", || ask(&host, &[command(3, "true")]) == [Answered]);
+    wait_until("it is asked again", || check_health(&host, &[command(3, "true")]) == [Answered]);
 
     set_frozen(&host, 3, true);
     vitals_once(&host, 3, |server| server.pause.is_some());
-    let questions = [command(1, "true\0"), command(2, "no-such-program"), command(3, "true")];
-    assert_eq!(ask(&host, &questions), [Unknown, Silent, Silent]);
+    let health_checks = [command(1, "true\0"), command(2, "no-such-program"), command(3, "true")];
+    assert_eq!(check_health(&host, &health_checks), [Unknown, Silent, Silent]);
 }
