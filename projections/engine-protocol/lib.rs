@@ -26,7 +26,7 @@ mod setup;
 mod shared;
 mod test_call;
 mod tolls;
-mod vitals;
+mod liveness;
 mod wake;
 
 use std::net::IpAddr;
@@ -65,9 +65,9 @@ pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
-pub use self::vitals::{
+pub use self::liveness::{
     HealthProbe, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
-    Pause, PoolFault, PoolFlaw, PoolVitals, HealthCheck, HealthCheckResult, ServerVitals, SnapshotTrouble, Vitals,
+    Pause, PoolFault, PoolFlaw, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, SnapshotTrouble, Liveness,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -253,8 +253,9 @@ pub enum EngineRequest {
     /// Lists the running servers. Answered by [`EngineResponse::Running`].
     Observe,
     /// Asks for the runs, endings and pauses of servers, and the faults of pools. Answered by
-    /// [`EngineResponse::Vitals`], without a wait for a guest or a disk.
-    Vitals,
+    /// [`EngineResponse::Liveness`], without a wait for a guest or a disk.
+    #[serde(rename = "Vitals")]
+    Liveness,
     /// Checks these servers side by side. Answered by [`EngineResponse::Replies`] within 4 s.
     #[serde(rename = "Ask")]
     CheckHealth(Vec<HealthCheck>),
@@ -507,7 +508,8 @@ pub enum EngineResponse {
     /// The virtual servers that run.
     Running(Vec<Running>),
     /// The state of servers and pools.
-    Vitals(Vitals),
+    #[serde(rename = "Vitals")]
+    Liveness(Liveness),
     /// The reply to each question, in their order.
     #[serde(rename = "Replies")]
     HealthCheckResults(Vec<(VpsId, HealthCheckResult)>),

@@ -1,6 +1,6 @@
 //! The troubles of the disks below a pool that still works.
 
-use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolVitals};
+use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolLiveness};
 use log_format::event::{Alert, PoolRef};
 
 use super::{About, AlertKind, Findings, with_error, with_servers};
@@ -14,13 +14,13 @@ const KINDS: [AlertKind; 5] = [
     AlertKind::PoolUnscrubbed,
 ];
 
-pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, vitals: &PoolVitals, findings: &mut Findings) {
-    findings.found.extend(vitals.flaws.iter().map(|flaw| of_flaw(shown, place, flaw)));
+pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness, findings: &mut Findings) {
+    findings.found.extend(liveness.flaws.iter().map(|flaw| of_flaw(shown, place, flaw)));
     let about = About::pool(place.host, &place.pool);
-    match vitals.has_failing_disk {
+    match liveness.has_failing_disk {
         None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
         // An engine service of 0.2.0 says no more than that.
-        Some(true) if vitals.flaws.is_empty() => {
+        Some(true) if liveness.flaws.is_empty() => {
             let (host, pool) = (shown.host_name(place.host), &place.pool);
             let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
             let remedy = "`systemctl restart palisade-engines` there lets this alert name it";

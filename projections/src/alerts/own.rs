@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolVitals, SnapshotTrouble};
+use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolLiveness, SnapshotTrouble};
 use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
@@ -32,7 +32,7 @@ pub struct OwnFacts {
     /// Its background tasks that fail.
     pub tasks: Vec<FailingTask>,
     /// Its pools; `None` if the engine service does not tell.
-    pub pools: Option<Vec<PoolVitals>>,
+    pub pools: Option<Vec<PoolLiveness>>,
     /// Its servers that are to run.
     pub servers: Vec<ServerFacts>,
     /// The named telephone systems whose traffic it sees.
@@ -156,14 +156,14 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     findings.found.extend(failing_tasks(cluster, &facts.tasks));
     findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
     audio::of_uplink(&About::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
-    for vitals in facts.pools.iter().flatten() {
-        let place = PoolRef { host: this, pool: vitals.pool.clone() };
-        findings.found.extend(vitals.fault.map(|fault| of_pool(shown, &place, fault)));
-        disks::find(shown, &place, vitals, &mut findings);
+    for liveness in facts.pools.iter().flatten() {
+        let place = PoolRef { host: this, pool: liveness.pool.clone() };
+        findings.found.extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
+        disks::find(shown, &place, liveness, &mut findings);
     }
     for server in &facts.servers {
         let Some(vps) = shown.compute.vps(server.id) else { continue };
-        let is_broken = |pool: &PoolVitals| pool.pool == vps.place.pool && pool.fault.is_some();
+        let is_broken = |pool: &PoolLiveness| pool.pool == vps.place.pool && pool.fault.is_some();
         of_server(shown, (vps, server), facts.pools.iter().flatten().any(is_broken), &mut findings);
         findings.found.extend(address_conflict(vps, &facts.foreign_machines));
     }

@@ -282,7 +282,7 @@ impl Engine {
             | EngineRequest::Survey
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
-            | EngineRequest::Vitals
+            | EngineRequest::Liveness
             | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)
@@ -344,7 +344,7 @@ impl Engine {
             | EngineRequest::Survey
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
-            | EngineRequest::Vitals
+            | EngineRequest::Liveness
             | EngineRequest::CheckHealth(_)
             | EngineRequest::Wake(..)
             | EngineRequest::Tolls(..)

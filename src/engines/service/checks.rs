@@ -78,7 +78,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Survey
         | EngineRequest::Observe
         | EngineRequest::Audio(_)
-        | EngineRequest::Vitals
+        | EngineRequest::Liveness
         | EngineRequest::Space
         | EngineRequest::Inspect(_)
         | EngineRequest::Visits(_)

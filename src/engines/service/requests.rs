@@ -58,7 +58,7 @@ impl Service {
             EngineRequest::Watch(orders) => self.watch(orders).map(EngineResponse::Findings),
             EngineRequest::Alone(request) => self.execute_alone_request(request),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
-            EngineRequest::Vitals => Ok(EngineResponse::Vitals(self.vitals())),
+            EngineRequest::Liveness => Ok(EngineResponse::Liveness(self.liveness())),
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
             EngineRequest::Wake(vps, definition, dead) => self.wake(vps, &definition, &dead).map(done),

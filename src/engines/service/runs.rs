@@ -1,5 +1,5 @@
 //! A table of each server's present run and of the ends that were not asked for. The kernel reports
-//! when a run's process ends, so quiet servers cost nothing, and `Vitals` only copies the table.
+//! when a run's process ends, so quiet servers cost nothing, and `Liveness` only copies the table.
 //!
 //! The table's lock is never held during IO. A run is recorded under its server's lock `Power`.
 
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, MemoryKills, Pause, ServerVitals};
+use engine_protocol::{EndingCause, MemoryKills, Pause, ServerLiveness};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::buffer::spare_capacity;
@@ -95,17 +95,17 @@ impl Runs {
         Ok(Self { boot, table, ends, oom_kills: Mutex::new(OomKills::open()) })
     }
 
-    pub(super) fn vitals(&self) -> Vec<ServerVitals> {
+    pub(super) fn liveness(&self) -> Vec<ServerLiveness> {
         let table = held(&self.table);
         let now = since_boot();
-        let vitals = |(vps, entry): (&VpsId, &Entry)| {
+        let liveness = |(vps, entry): (&VpsId, &Entry)| {
             let pause = entry.live.as_ref().and_then(|live| live.pause);
             let pbx =
                 entry.pbx.clone().filter(|(id, _)| entry.live.as_ref().is_some_and(|live| live.id == *id));
             let pbx = pbx.map(|(_, name)| name);
-            Some(ServerVitals { pause, pbx, ..entry.history.vitals(*vps, entry.live.is_some(), now)? })
+            Some(ServerLiveness { pause, pbx, ..entry.history.liveness(*vps, entry.live.is_some(), now)? })
         };
-        table.iter().filter_map(vitals).collect()
+        table.iter().filter_map(liveness).collect()
     }
 
     /// The servers that have their process, except those in a test boot.

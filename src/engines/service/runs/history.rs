@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Ending, EndingCause, Gauges, ServerVitals};
+use engine_protocol::{Ending, EndingCause, Gauges, ServerLiveness};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,7 @@ impl History {
     }
 
     /// The vitals of a server that is not paused; `None` if it has neither a process nor endings.
-    pub(super) fn vitals(&self, vps: VpsId, has_process: bool, now: Duration) -> Option<ServerVitals> {
+    pub(super) fn liveness(&self, vps: VpsId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
         let ago = |time| millis(now.saturating_sub(time));
         let run_millis = self.run.filter(|_| has_process).map(|run| ago(run.began));
         let ending = |past: &PastRun| Ending {
@@ -64,7 +64,7 @@ impl History {
             ran_millis: millis(past.ended.saturating_sub(past.began)),
             cause: past.cause,
         };
-        (run_millis.is_some() || !self.endings.is_empty()).then(|| ServerVitals {
+        (run_millis.is_some() || !self.endings.is_empty()).then(|| ServerLiveness {
             gauges: Gauges::default(),
             pbx: None,
             memory_kills: None,
@@ -87,20 +87,20 @@ mod tests {
         Run { engine: EngineKind::Lxc, process: (1, began), began, is_reboot: false }
     }
 
-    fn vitals(history: &History, second: u64) -> ServerVitals {
-        history.vitals(VpsId::default(), true, Duration::from_secs(second)).unwrap()
+    fn liveness(history: &History, second: u64) -> ServerLiveness {
+        history.liveness(VpsId::default(), true, Duration::from_secs(second)).unwrap()
     }
 
     #[test]
     fn all_endings_are_counted_and_the_last_ten_are_kept() {
         let mut history = History::default();
-        assert_eq!(history.vitals(VpsId::default(), true, Duration::ZERO), None);
+        assert_eq!(history.liveness(VpsId::default(), true, Duration::ZERO), None);
         for number in 1..=12 {
             history.run = Some(run(number * 10));
             let cause = EndingCause::Exit(number as i32);
             history.end(Duration::from_secs(number * 10 + 3), cause, vec![number.to_string()]);
         }
-        let seen = vitals(&history, 125);
+        let seen = liveness(&history, 125);
         assert_eq!((seen.run_millis, seen.ending_count, seen.endings.len()), (None, 12, 10));
         assert_eq!(seen.endings[0].cause, EndingCause::Exit(3));
         assert_eq!(
@@ -115,9 +115,9 @@ mod tests {
         let mut history = History { run: Some(run(0)), ..History::default() };
         let counts = [5, 100, 129, 159].map(|second| {
             history.reboot(run(second), Vec::new());
-            vitals(&history, second).ending_count
+            liveness(&history, second).ending_count
         });
         assert_eq!(counts, [0, 0, 1, 1]);
-        assert_eq!(vitals(&history, 160).run_millis, Some(1_000));
+        assert_eq!(liveness(&history, 160).run_millis, Some(1_000));
     }
 }

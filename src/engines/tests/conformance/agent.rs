@@ -16,7 +16,7 @@ use crate::host::{
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
 use crate::session::script;
-use crate::vitals::vitals_once;
+use crate::liveness::liveness_once;
 
 /// The agent calls `/hook` before it freezes the file systems, and after it has thawed them.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -117,11 +117,11 @@ fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
     writeln!(agent, r#"{{"execute": "guest-fsfreeze-freeze"}}"#).unwrap();
     assert_eq!(BufReader::new(&agent).lines().next().unwrap().unwrap(), r#"{"return": 1}"#);
     std::fs::write(host.folder(1).join("frozen"), "").unwrap();
-    let frozen = vitals_once(host, 1, |server| server.pause.is_some());
+    let frozen = liveness_once(host, 1, |server| server.pause.is_some());
     assert_eq!(frozen.gauges.snapshot, Some(SnapshotTrouble::StillFrozen));
     drop(agent);
     assert_eq!(run(host, "echo again | tee /disk/thawed"), "again\n", "a command waits for the thaw");
-    vitals_once(host, 1, |server| server.pause.is_none());
+    liveness_once(host, 1, |server| server.pause.is_none());
 }
 
 fn commands_pass_through(host: &Host) {

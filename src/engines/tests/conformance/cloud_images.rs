@@ -251,7 +251,7 @@ fn over_ssh(host: &Host, address: &str, script: &str) -> String {
             return String::from_utf8(output.stdout).unwrap();
         }
         let is_booting = output.status.code() == Some(255) && began.elapsed() < BOOT_DEADLINE;
-        assert!(is_booting, "{output:?}\n{:?}", crate::vitals::vitals_once(host, 1, |_| true).last_output);
+        assert!(is_booting, "{output:?}\n{:?}", crate::liveness::liveness_once(host, 1, |_| true).last_output);
         std::thread::park_timeout(Duration::from_secs(1));
     }
 }

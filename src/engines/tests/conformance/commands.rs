@@ -250,11 +250,11 @@ fn a_snapshot_hook_runs_after_every_before() {
 
     set_hook(&host, "true", "echo still locked; test -e /mended");
     host.refuses(snapshot(3), EngineFailed, "snapshot-hook after` ended with code 1");
-    crate::vitals::vitals_once(&host, 1, |server| {
+    crate::liveness::liveness_once(&host, 1, |server| {
         server.gauges.snapshot == Some(engine_protocol::SnapshotTrouble::HookFails)
     });
     host.shell(1, "touch /mended");
-    crate::vitals::vitals_once(&host, 1, |server| server.gauges.snapshot.is_none());
+    crate::liveness::liveness_once(&host, 1, |server| server.gauges.snapshot.is_none());
 
     set_hook(&host, "sleep 7001", "true");
     let client = host.client.clone();

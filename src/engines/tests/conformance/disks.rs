@@ -13,7 +13,7 @@ use crate::fitness::check;
 use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;
-use crate::vitals::{causes, vitals_once};
+use crate::liveness::{causes, liveness_once};
 
 const SMALL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
@@ -128,10 +128,10 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     host.ok(start.clone());
     wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
     host.refuses(start, ProblemCode::NoSpace, "paused: the pool is full");
-    vitals_once(&host, 1, |machine| machine.pause == Some(Pause::PoolFull));
+    liveness_once(&host, 1, |machine| machine.pause == Some(Pause::PoolFull));
     host.beside_service("rm pools/small/mount/others");
     wait_until("it writes without another request", || size() > before);
-    vitals_once(&host, 1, |machine| machine.pause.is_none());
+    liveness_once(&host, 1, |machine| machine.pause.is_none());
     assert_eq!(host.running(), [running(1)]);
 }
 
@@ -141,20 +141,20 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     let mut host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(1);
-    let looping = vitals_once(&host, 1, |machine| machine.ending_count > 0);
+    let looping = liveness_once(&host, 1, |machine| machine.ending_count > 0);
     assert_eq!(causes(&looping)[0], EndingCause::Reboot);
     assert_eq!(looping.last_output.last().unwrap(), "!");
 
     host.start_engine_service(&[]);
     // The former service may have ended before it saved its last ending.
-    let found = vitals_once(&host, 1, |machine| machine.run_millis.is_some());
+    let found = liveness_once(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
-    let ended = vitals_once(&host, 1, |machine| causes(machine).last() == Some(&EndingCause::Unknown));
+    let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&EndingCause::Unknown));
     assert!(ended.run_millis.is_none() && found.ending_count < ended.ending_count, "{found:?} {ended:?}");
 
     host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
     host.start(2);
-    assert_eq!(causes(&vitals_once(&host, 2, |machine| machine.ending_count > 0)), [EndingCause::Exit(0)]);
+    assert_eq!(causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)), [EndingCause::Exit(0)]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use log_format::event::{AddressFilter, InboundPorts, StoreKind, VpsOption};
 
 use crate::host::{Host, fence, mac, make_template, need_root, vps, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
-use crate::vitals::{set_frozen, vitals_once};
+use crate::liveness::{set_frozen, liveness_once};
 
 pub(crate) fn check_health(host: &Host, health_checks: &[(u8, HealthProbe)]) -> Vec<HealthCheckResult> {
     let question = |(number, probe): &(u8, HealthProbe)| HealthCheck { vps: vps(*number), probe: probe.clone() };
@@ -219,7 +219,7 @@ fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
     wait_until("it is asked again", || check_health(&host, &[command(3, "true")]) == [Answered]);
 
     set_frozen(&host, 3, true);
-    vitals_once(&host, 3, |server| server.pause.is_some());
+    liveness_once(&host, 3, |server| server.pause.is_some());
     let health_checks = [command(1, "true\0"), command(2, "no-such-program"), command(3, "true")];
     assert_eq!(check_health(&host, &health_checks), [Unknown, Silent, Silent]);
 }

@@ -9,7 +9,7 @@ use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protoc
 
 use crate::host::{Host, fence, need_root, output_of, vps, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
-use crate::vitals::vitals;
+use crate::liveness::liveness;
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT: Duration = Duration::from_millis(60);
@@ -329,7 +329,7 @@ fn is_closed(stranger: Visitor<'_>) {
 fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
     let stranger = Visitor::new(host, NETWORKS[0], STRANGER);
     let wait_for_gauge = |lacks| {
-        let gauge = || vitals(host, SERVER).and_then(|vitals| vitals.gauges.lacks_port_rules);
+        let gauge = || liveness(host, SERVER).and_then(|liveness| liveness.gauges.lacks_port_rules);
         wait_until("the gauge follows", || gauge() == Some(lacks));
     };
     wait_for_gauge(false);

@@ -51,5 +51,5 @@ mod small_machine;
 mod templates;
 mod versions;
 mod virtualization;
-mod vitals;
+mod liveness;
 mod wake;

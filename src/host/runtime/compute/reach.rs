@@ -96,10 +96,10 @@ impl EngineHost {
     }
 
     async fn has_ended(&self, vps: VpsId) -> bool {
-        let Ok(EngineResponse::Vitals(vitals)) = self.query(EngineRequest::Vitals).await else {
+        let Ok(EngineResponse::Liveness(liveness)) = self.query(EngineRequest::Liveness).await else {
             return false;
         };
-        !vitals.servers.iter().any(|own| own.vps == vps && own.run_millis.is_some())
+        !liveness.servers.iter().any(|own| own.vps == vps && own.run_millis.is_some())
     }
 
     /// Whether the sensors have seen a server answer a request since then.

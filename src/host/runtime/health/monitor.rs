@@ -11,7 +11,7 @@ use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Connection, EndingCause, EngineRequest, EngineResponse, PoolVitals, HealthCheck, HealthCheckResult, ServerVitals, Vitals,
+    Connection, EndingCause, EngineRequest, EngineResponse, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, Liveness,
 };
 use engines::Client;
 use futures_util::FutureExt;
@@ -104,7 +104,7 @@ struct HealthSample<'a> {
     vps: &'a Vps,
     /// Since when the log had its state before the vitals were read.
     log_since: Timestamp,
-    vitals: Option<&'a Vitals>,
+    liveness: Option<&'a Liveness>,
     now: Now,
 }
 
@@ -148,8 +148,8 @@ impl BackgroundTask for ServiceMonitor {
             return TaskOutcome::ok(Next::OnLogOrAfter(self.looked.1 - began));
         }
         self.follow_servers();
-        let vitals = if has_engines { self.vitals().await } else { None };
-        let look = self.look(vitals.as_ref(), &log_since);
+        let liveness = if has_engines { self.liveness().await } else { None };
+        let look = self.look(liveness.as_ref(), &log_since);
         let is_starting =
             look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
                 || log_since.keys().any(|id| self.shared.knowledge().awaits(*id));
@@ -177,9 +177,9 @@ impl ServiceMonitor {
     }
 
     /// `None` if the engine service does not answer, or is too old to know the request.
-    async fn vitals(&self) -> Option<Vitals> {
-        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Vitals)).await;
-        if let Ok(Ok(EngineResponse::Vitals(vitals))) = answer { Some(vitals) } else { None }
+    async fn liveness(&self) -> Option<Liveness> {
+        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Liveness)).await;
+        if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer { Some(liveness) } else { None }
     }
 
     /// Takes over what is known of servers that have come.
@@ -195,23 +195,23 @@ impl ServiceMonitor {
         }
     }
 
-    fn look(&mut self, vitals: Option<&Vitals>, log_since: &BTreeMap<VpsId, Timestamp>) -> Look {
+    fn look(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<VpsId, Timestamp>) -> Look {
         let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
         let (cluster, now, mut look) = (host.cluster(), host.clocks.now(), Look::default());
         look.facts.tasks = TaskView::failing(lock(&host.state.tasks).values());
-        look.facts.pools = vitals.map(|vitals| vitals.pools.clone());
+        look.facts.pools = liveness.map(|liveness| liveness.pools.clone());
         let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
         let compute = &blocks.views.compute;
         self.take_replies(&mut look);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
             let Some(vps) = compute.vps(*id) else { continue };
-            self.look_at_server(blocks, HealthSample { vps, log_since: *log_since, vitals, now }, &mut look);
+            self.look_at_server(blocks, HealthSample { vps, log_since: *log_since, liveness, now }, &mut look);
         }
         self.look_at_systems(blocks, &mut look);
         look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
         look.reports
-            .extend(vitals.into_iter().flat_map(|vitals| pool_news(compute, cluster.this, &vitals.pools)));
+            .extend(liveness.into_iter().flat_map(|liveness| pool_news(compute, cluster.this, &liveness.pools)));
         look.reports.extend(mounts::news(compute, cluster.this));
         look.facts.foreign_machines = lock(&shared.foreign_machines).clone();
         look.facts.authority_ends = host.state.certificates.borrow().ends;
@@ -243,11 +243,11 @@ impl ServiceMonitor {
     }
 
     fn look_at_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, look: &mut Look) {
-        let HealthSample { vps, log_since, vitals, now } = sample;
+        let HealthSample { vps, log_since, liveness, now } = sample;
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
-        let own = vitals.and_then(|vitals| vitals.servers.iter().find(|own| own.vps == vps.id));
+        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.vps == vps.id));
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
-        let is_young = vitals.is_some() && self.follow_run(blocks.views, sample, own);
+        let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(vps.id).or_default();
         if !vps.is_on {
@@ -255,7 +255,7 @@ impl ServiceMonitor {
             return;
         }
         let check = compute.required_check(vps);
-        let is_in_service = vitals.is_some() && compute.state_of(vps) == VpsState::Running;
+        let is_in_service = liveness.is_some() && compute.state_of(vps) == VpsState::Running;
         if watched.check != check || !is_in_service {
             watched.watch.check_changed();
             watched.check.clone_from(&check);
@@ -268,7 +268,7 @@ impl ServiceMonitor {
             look.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
         }
         let condition =
-            vitals.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
+            liveness.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
@@ -315,11 +315,11 @@ impl ServiceMonitor {
     fn follow_service(
         &mut self,
         blocks: Blocks<'_>,
-        HealthSample { vps, vitals, now, .. }: HealthSample<'_>,
+        HealthSample { vps, liveness, now, .. }: HealthSample<'_>,
         run: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
-        let connection = vitals?.servers.iter().find(|own| own.vps == vps.id)?.gauges.connection;
+        let connection = liveness?.servers.iter().find(|own| own.vps == vps.id)?.gauges.connection;
         let (compute, watched) = (&blocks.views.compute, self.servers.get_mut(&vps.id)?);
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
@@ -353,7 +353,7 @@ impl ServiceMonitor {
 
     /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
     /// run has begun lately, on this host.
-    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerVitals>) -> bool {
+    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerLiveness>) -> bool {
         let (HealthSample { vps, now, .. }, compute) = (sample, &views.compute);
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
         let (addresses, began) = (addresses_of(vps), now.wall.before(run.unwrap_or_default()));
@@ -498,8 +498,8 @@ fn is_off_network(compute: &Compute, vps: &Vps, connection: Option<Connection>) 
         || compute.lost_uplink(vps.place.host, &vps.profile.nics).is_some()
 }
 
-fn phones_of(compute: &Compute, vps: &Vps, vitals: Option<&ServerVitals>, summary: &Summary) -> Phones {
-    let connection = vitals.and_then(|own| own.gauges.connection);
+fn phones_of(compute: &Compute, vps: &Vps, liveness: Option<&ServerLiveness>, summary: &Summary) -> Phones {
+    let connection = liveness.and_then(|own| own.gauges.connection);
     if is_off_network(compute, vps, connection) { Phones::CutOff } else { Phones::of(summary) }
 }
 
@@ -534,7 +534,7 @@ fn arrival_of(compute: &Compute, id: VpsId, now: Timestamp) -> Arrival {
 }
 
 /// The faults of pools that have begun, and those that are over or whose pool was removed.
-fn pool_news(compute: &Compute, this: HostId, pools: &[PoolVitals]) -> Vec<Report> {
+fn pool_news(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
     let known =
@@ -556,8 +556,8 @@ async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(
     if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer { replies } else { unknown }
 }
 
-fn endings(vitals: &ServerVitals, now: Timestamp) -> Option<VpsEndings> {
-    let last = vitals.endings.last()?;
+fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<VpsEndings> {
+    let last = liveness.endings.last()?;
     let (code, cause_number) = match last.cause {
         EndingCause::OutOfMemory => (EndingCode::OutOfMemory, None),
         EndingCause::Exit(code) => (EndingCode::Exit, Some(code)),
@@ -566,11 +566,11 @@ fn endings(vitals: &ServerVitals, now: Timestamp) -> Option<VpsEndings> {
         EndingCause::Unknown => (EndingCode::Unknown, None),
     };
     Some(VpsEndings {
-        count: vitals.ending_count,
+        count: liveness.ending_count,
         cause: last.cause.to_string(),
         cause_code: Some(code),
         cause_number,
         at: now.before(Duration::from_millis(last.ago_millis)).into(),
-        last_output: vitals.last_output.iter().map(|line| escape_for_display(line)).collect(),
+        last_output: liveness.last_output.iter().map(|line| escape_for_display(line)).collect(),
     })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::ports::ServerCondition;
 use api_types::compute::Reach;
-use engine_protocol::{HealthCheckResult, ServerVitals};
+use engine_protocol::{HealthCheckResult, ServerLiveness};
 use sensors::service::{Summary, TrunkState};
 
 /// How long after its last answer, or the last question, a server is asked again.
@@ -228,11 +228,11 @@ impl Watch {
     /// `boot_limit` is how long the server may take to its first answer; `None`: it needs none.
     pub(super) fn condition(
         &self,
-        vitals: Option<&ServerVitals>,
+        liveness: Option<&ServerLiveness>,
         boot_limit: Option<Duration>,
     ) -> ServerCondition {
-        let (Some(vitals), Some((length, _))) = (vitals, self.run) else {
-            return if vitals.is_some_and(keeps_ending) {
+        let (Some(liveness), Some((length, _))) = (liveness, self.run) else {
+            return if liveness.is_some_and(keeps_ending) {
                 ServerCondition::KeepsEnding
             } else {
                 ServerCondition::Starting
@@ -240,8 +240,8 @@ impl Watch {
         };
         let is_silent = self.misses.is_some_and(|(first, last)| first + SILENT_AFTER <= last);
         match boot_limit {
-            _ if keeps_ending(vitals) => ServerCondition::KeepsEnding,
-            _ if vitals.pause.is_some() => ServerCondition::Paused,
+            _ if keeps_ending(liveness) => ServerCondition::KeepsEnding,
+            _ if liveness.pause.is_some() => ServerCondition::Paused,
             Some(limit) if self.answered_at.is_none() && !self.is_unreachable && length < limit => {
                 ServerCondition::Starting
             }
@@ -251,12 +251,12 @@ impl Watch {
     }
 }
 
-fn keeps_ending(vitals: &ServerVitals) -> bool {
+fn keeps_ending(liveness: &ServerLiveness) -> bool {
     let (count, within) = REPEATED_ENDINGS;
-    let recent = vitals.endings.iter().filter(|ending| Duration::from_millis(ending.ago_millis) < within);
-    let last_run = Duration::from_millis(vitals.endings.last().map_or(0, |ending| ending.ran_millis));
+    let recent = liveness.endings.iter().filter(|ending| Duration::from_millis(ending.ago_millis) < within);
+    let last_run = Duration::from_millis(liveness.endings.last().map_or(0, |ending| ending.ran_millis));
     let is_stable = |run| STABLE_RUN.max(last_run.saturating_mul(2)) <= Duration::from_millis(run);
-    count <= recent.count() && !vitals.run_millis.is_some_and(is_stable)
+    count <= recent.count() && !liveness.run_millis.is_some_and(is_stable)
 }
 
 #[cfg(test)]
@@ -271,9 +271,9 @@ mod tests {
         Duration::from_secs(count)
     }
 
-    fn vitals(run_seconds: u64) -> ServerVitals {
+    fn liveness(run_seconds: u64) -> ServerLiveness {
         let (endings, last_output, run_millis) = (Vec::new(), Vec::new(), Some(run_seconds * 1_000));
-        ServerVitals {
+        ServerLiveness {
             pbx: None,
             memory_kills: None,
             vps: VpsId::default(),
@@ -297,7 +297,7 @@ mod tests {
             if watch.ask_if_due(true, seconds(at)) {
                 watch.replied(if answers(at) { HealthCheckResult::Answered } else { HealthCheckResult::Silent });
             }
-            (at, watch.condition(Some(&vitals(at)), Some(BOOT_LIMIT)))
+            (at, watch.condition(Some(&liveness(at)), Some(BOOT_LIMIT)))
         };
         let mut changes = Vec::from_iter((0..until).step_by(2).map(look));
         changes.dedup_by_key(|(_, condition)| *condition);
@@ -333,7 +333,7 @@ mod tests {
                 watch.replied(if at < open_until { HealthCheckResult::Answered } else { HealthCheckResult::Nearby });
             }
         }
-        let condition = watch.condition(Some(&vitals(600)), Some(BOOT_LIMIT));
+        let condition = watch.condition(Some(&liveness(600)), Some(BOOT_LIMIT));
         (watch, condition)
     }
 
@@ -396,8 +396,8 @@ mod tests {
         assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
         watch.replied(HealthCheckResult::Answered);
         watch.served(seconds(2), seconds(12));
-        assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
-        assert_eq!(watch.condition(Some(&vitals(1)), None), ServerCondition::Running);
+        assert_eq!(watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
+        assert_eq!(watch.condition(Some(&liveness(1)), None), ServerCondition::Running);
     }
 
     #[test]
@@ -405,7 +405,7 @@ mod tests {
         let mut watch = Watch::default();
         watch.served(seconds(3), seconds(10));
         watch.follow_run(Some(seconds(1)), seconds(12));
-        assert_eq!(watch.condition(Some(&vitals(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
+        assert_eq!(watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
         assert!(watch.ask_if_due(true, seconds(12)));
         watch.replied(HealthCheckResult::Nearby);
         assert!(!watch.is_answering(seconds(12)));
@@ -419,7 +419,7 @@ mod tests {
                 ran_millis: ran * 1_000,
                 cause: EndingCause::Exit(1),
             };
-            keeps_ending(&ServerVitals { endings: endings.iter().map(ending).collect(), ..vitals(run) })
+            keeps_ending(&ServerLiveness { endings: endings.iter().map(ending).collect(), ..liveness(run) })
         };
         assert!(!with(1, &[(2, 1)]) && !with(1, &[(700, 1), (2, 1)]));
         assert!(with(1, &[(17, 1), (2, 1)]) && !with(45, &[(61, 1), (46, 1)]));

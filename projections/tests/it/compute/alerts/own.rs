@@ -1,6 +1,6 @@
 //! The rows about what only one host can see: its pools, its tasks, its servers and their phones.
 
-use engine_protocol::{Connection, DamagedFile, PoolFault, PoolFlaw, PoolVitals};
+use engine_protocol::{Connection, DamagedFile, PoolFault, PoolFlaw, PoolLiveness};
 use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, OfficesGone, Outcome};
 use projections::alerts::{FailingTask, ServerCondition};
@@ -102,7 +102,7 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 fn see_flaw(scene: &mut Scene, flaw: PoolFlaw) {
-    scene.facts.pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(vec![flaw]))]);
+    scene.facts.pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(vec![flaw]))]);
 }
 
 fn see_damage(scene: &mut Scene) {
@@ -111,7 +111,7 @@ fn see_damage(scene: &mut Scene) {
 }
 
 fn repair(scene: &mut Scene) {
-    scene.facts.pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(Vec::new()))]);
+    scene.facts.pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
 }
 
 const OFFICE_GONE: Outcome<OfficesGone> = Outcome::Fails(OfficesGone { offices: 1, phones: 12 });

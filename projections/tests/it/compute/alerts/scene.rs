@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Connection, Fill, Gauges, PoolVitals};
+use engine_protocol::{Connection, Fill, Gauges, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
 use projections::alerts::{
     Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open, own_findings,
@@ -50,7 +50,7 @@ impl Scene {
         for host in &mut view.hosts {
             (host.status, host.unknown_since) = (Some(healthy(cluster.world.now)), None);
         }
-        let pools = Some(vec![PoolVitals::new("main".to_owned(), None, Some(Vec::new()))]);
+        let pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
         let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
         let mut scene = Self { sees_gaps: false, cluster, view, facts, leaders, own };

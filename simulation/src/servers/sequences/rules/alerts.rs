@@ -1,6 +1,6 @@
 //! Rule 7: a server that is off the network has an open alert.
 
-use engine_protocol::{PoolFault, PoolVitals};
+use engine_protocol::{PoolFault, PoolLiveness};
 use log_format::event::{Alert, HostFault, Severity};
 use projections::alerts::{OwnFacts, open, own_findings};
 use projections::cluster_view::ClusterView;
@@ -85,7 +85,7 @@ impl World {
         } else {
             PoolFault::ReadOnly
         };
-        let pool = PoolVitals::new(vps.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
+        let pool = PoolLiveness::new(vps.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
         let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
         [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
             .concat()

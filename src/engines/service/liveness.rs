@@ -1,11 +1,11 @@
-//! The request `Vitals`, and the threads that keep its answer up to date.
+//! The request `Liveness`, and the threads that keep its answer up to date.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Pause, PoolFault, PoolFlaw, PoolVitals, SnapshotTrouble, Vitals};
+use engine_protocol::{Pause, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble, Liveness};
 use log_format::event::{ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
@@ -41,8 +41,8 @@ struct PoolCheck {
 }
 
 impl Service {
-    pub(super) fn vitals(&self) -> Vitals {
-        let (mut servers, pools, runs) = (self.runs.vitals(), self.pools.kinds(), self.runs.live());
+    pub(super) fn liveness(&self) -> Liveness {
+        let (mut servers, pools, runs) = (self.runs.liveness(), self.pools.kinds(), self.runs.live());
         for own in &mut servers {
             own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
             own.memory_kills =
@@ -52,15 +52,15 @@ impl Service {
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));
         }
         let checks = held(&self.pool_checks.0);
-        let vitals = |(pool, _)| {
+        let liveness = |(pool, _)| {
             let check = checks.get(&pool);
-            PoolVitals::new(pool, check.and_then(|own| own.fault), check.and_then(|own| own.flaws.clone()))
+            PoolLiveness::new(pool, check.and_then(|own| own.fault), check.and_then(|own| own.flaws.clone()))
         };
-        Vitals { servers, pools: pools.into_iter().map(vitals).collect() }
+        Liveness { servers, pools: pools.into_iter().map(liveness).collect() }
     }
 
     /// Finds the servers and the faults that exist already, so that the first answer has them.
-    pub(super) fn take_first_vitals(self: &Arc<Self>) {
+    pub(super) fn take_first_liveness(self: &Arc<Self>) {
         self.check_pools();
         self.record_unwatched_runs();
         wait_for(CHECK_INTERVAL, || held(&self.pool_checks.0).values().all(|check| !check.is_running));

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::process::Command;
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerVitals, Vitals};
+use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerLiveness, Liveness};
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
@@ -15,32 +15,32 @@ use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
     until [ -s /next ]; do sleep 0.05; done; line=$(cat /next); rm /next; eval \"$line\"";
 
-fn all_vitals(host: &Host) -> Vitals {
-    let EngineResponse::Vitals(vitals) = host.ok(EngineRequest::Vitals) else { panic!("another answer") };
-    vitals
+fn all_liveness(host: &Host) -> Liveness {
+    let EngineResponse::Liveness(liveness) = host.ok(EngineRequest::Liveness) else { panic!("another answer") };
+    liveness
 }
 
-pub(crate) fn vitals(host: &Host, number: u8) -> Option<ServerVitals> {
-    all_vitals(host).servers.into_iter().find(|server| server.vps == vps(number))
+pub(crate) fn liveness(host: &Host, number: u8) -> Option<ServerLiveness> {
+    all_liveness(host).servers.into_iter().find(|server| server.vps == vps(number))
 }
 
 /// Waits until the vitals of a server are as wanted, and returns them.
 #[track_caller]
-pub(crate) fn vitals_once(
+pub(crate) fn liveness_once(
     host: &Host,
     number: u8,
-    is_wanted: impl Fn(&ServerVitals) -> bool,
-) -> ServerVitals {
+    is_wanted: impl Fn(&ServerLiveness) -> bool,
+) -> ServerLiveness {
     let mut found = None;
     wait_until("the vitals change", || {
-        found = vitals(host, number).filter(&is_wanted);
+        found = liveness(host, number).filter(&is_wanted);
         found.is_some()
     });
     found.unwrap()
 }
 
-pub(crate) fn causes(vitals: &ServerVitals) -> Vec<EndingCause> {
-    vitals.endings.iter().map(|ending| ending.cause).collect()
+pub(crate) fn causes(liveness: &ServerLiveness) -> Vec<EndingCause> {
+    liveness.endings.iter().map(|ending| ending.cause).collect()
 }
 
 fn tell(host: &Host, line: &str) {
@@ -61,11 +61,11 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     need_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, OBEDIENT, "SIGTERM");
-    assert_eq!(vitals(&host, 1), None);
+    assert_eq!(liveness(&host, 1), None);
     host.start(1);
-    assert!(vitals(&host, 1).is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty()));
+    assert!(liveness(&host, 1).is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty()));
     tell(&host, "echo cannot go on; exit 3");
-    let ended = vitals_once(&host, 1, |server| server.ending_count == 1);
+    let ended = liveness_once(&host, 1, |server| server.ending_count == 1);
     assert_eq!((ended.run_millis, causes(&ended)), (None, vec![EndingCause::Exit(3)]));
     assert_eq!(ended.last_output, ["line 3", "line 4", "line 5", "line 6", "cannot go on"]);
 
@@ -74,7 +74,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     for (count, line) in (2..).zip(lines) {
         host.start(1);
         tell(&host, line);
-        vitals_once(&host, 1, |server| server.ending_count == count);
+        liveness_once(&host, 1, |server| server.ending_count == count);
     }
     host.start(1);
     host.kill_service();
@@ -82,20 +82,20 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.start_engine_service(&[]);
     let (success, memory) = (EndingCause::Exit(0), EndingCause::OutOfMemory);
     assert_eq!(
-        causes(&vitals_once(&host, 1, |server| server.ending_count == 6)),
+        causes(&liveness_once(&host, 1, |server| server.ending_count == 6)),
         [EndingCause::Exit(3), success, success, memory, memory, EndingCause::Signal(9)]
     );
 
     host.start(1);
     host.stop(1, 60);
-    assert_eq!(vitals(&host, 1), None);
+    assert_eq!(liveness(&host, 1), None);
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
     let _may_fail = host.order(EngineRequest::Start(fence(2), host.definition(2)));
-    let ended = vitals_once(&host, 2, |server| server.run_millis.is_none());
+    let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
     assert_eq!((causes(&ended), ended.last_output), (vec![EndingCause::Exit(7)], vec!["no licence".into()]));
     host.ok(EngineRequest::Wipe(fence(2)));
     host.start_engine_service(&[]);
-    assert_eq!(all_vitals(&host).servers, []);
+    assert_eq!(all_liveness(&host).servers, []);
 }
 
 #[test]
@@ -104,14 +104,14 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, OBEDIENT, "SIGTERM");
     host.start(1);
-    let before = vitals(&host, 1).unwrap().run_millis;
+    let before = liveness(&host, 1).unwrap().run_millis;
     host.start_engine_service(&[]);
-    assert!(before <= vitals(&host, 1).unwrap().run_millis);
+    assert!(before <= liveness(&host, 1).unwrap().run_millis);
 
     let first = host.init(1);
     tell(&host, "busybox reboot -f -n");
     wait_until("it has rebooted", || host.init(1) != first);
-    let rebooted = vitals_once(&host, 1, |server| server.run_millis.is_some());
+    let rebooted = liveness_once(&host, 1, |server| server.run_millis.is_some());
     assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1)));
 
     leave_leases_to_the_watchdog(&mut host, 1);
@@ -119,7 +119,7 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     wait_until("the watchdog has stopped it", || host.running().is_empty());
     release(&host, 1);
     host.start(1);
-    assert_eq!(vitals(&host, 1).unwrap().endings, []);
+    assert_eq!(liveness(&host, 1).unwrap().endings, []);
 }
 
 /// The age of a process, by the kernel's own account.
@@ -142,7 +142,7 @@ pub(crate) fn set_frozen(host: &Host, number: u8, is_frozen: bool) {
 
 fn await_fault(host: &Host, pool: &str, fault: Option<PoolFault>) {
     wait_until(&format!("{pool} has the fault {fault:?}"), || {
-        all_vitals(host).pools.iter().any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
+        all_liveness(host).pools.iter().any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
     });
 }
 
@@ -155,15 +155,15 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
-    assert_eq!(vitals(&host, 1).unwrap().pause, None);
+    assert_eq!(liveness(&host, 1).unwrap().pause, None);
 
     set_frozen(&host, 1, true);
     host.beside_service("mount -o remount,ro pools/spare/mount");
-    vitals_once(&host, 1, |server| server.pause == Some(Pause::Other));
+    liveness_once(&host, 1, |server| server.pause == Some(Pause::Other));
     await_fault(&host, "spare", Some(PoolFault::ReadOnly));
     set_frozen(&host, 1, false);
     host.beside_service("umount --lazy pools/spare/mount");
-    vitals_once(&host, 1, |server| server.pause.is_none());
+    liveness_once(&host, 1, |server| server.pause.is_none());
     await_fault(&host, "spare", Some(PoolFault::Gone));
     host.beside_service("mount -o loop,ro pools/spare/pool.img pools/spare/mount");
     await_fault(&host, "spare", Some(PoolFault::ReadOnly));

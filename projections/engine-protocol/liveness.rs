@@ -10,16 +10,16 @@ use crate::NicConfig;
 
 /// The state of a host's servers and pools.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Vitals {
+pub struct Liveness {
     /// Every server that runs or has endings.
-    pub servers: Vec<ServerVitals>,
+    pub servers: Vec<ServerLiveness>,
     /// Every pool.
-    pub pools: Vec<PoolVitals>,
+    pub pools: Vec<PoolLiveness>,
 }
 
 /// The present run of a server, and the ends of its runs that were not asked for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerVitals {
+pub struct ServerLiveness {
     /// The virtual server.
     pub vps: VpsId,
     /// The time since this run began, also by a reboot from inside; `None` without a process.
@@ -161,7 +161,7 @@ impl fmt::Display for EndingCause {
 
 /// The state of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PoolVitals {
+pub struct PoolLiveness {
     /// The name of the pool.
     pub pool: String,
     /// What the last look at the pool found wrong.
@@ -174,7 +174,7 @@ pub struct PoolVitals {
     pub flaws: Vec<PoolFlaw>,
 }
 
-impl PoolVitals {
+impl PoolLiveness {
     /// Without `flaws`, nothing is known of the disks.
     pub fn new(pool: String, fault: Option<PoolFault>, flaws: Option<Vec<PoolFlaw>>) -> Self {
         let is_disk = |flaw: &PoolFlaw| matches!(flaw, PoolFlaw::FailingDisk(_));
