@@ -54,7 +54,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::GeoDatabaseChosen => ("geo-database.choose", &[("digest", "geo-database")]),
         Kind::EndpointNamed => ("endpoint.name", &[("network", "endpoint")]),
         Kind::EndpointUnnamed => ("endpoint.unname", &[("network", "endpoint")]),
-        Kind::StandingRemoved => ("partner.remove", ADDRESS),
+        Kind::KnownSourceRemoved => ("partner.remove", ADDRESS),
         Kind::HostEnrolled => ("host.add", HOST),
         Kind::HostActive => ("host.mark-active", HOST),
         Kind::HostInactive => ("host.mark-inactive", HOST),
@@ -223,7 +223,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::AttackObserved
         | Kind::StrikesCounted
         | Kind::NoteObserved
-        | Kind::StandingSeen
+        | Kind::KnownSourcesSeen
         | Kind::PhonesSpared => return None,
         Kind::ChapterCut | Kind::ChapterSealed | Kind::SealWitnessed | Kind::AttackRolledUp => return None,
         Kind::MessagesQueued

@@ -152,7 +152,7 @@ impl Backtest {
             Event::Attack(AttackEvent::StrikesCounted(counted)) => {
                 Replay::Decide(AttackEvent::StrikesCounted(counted.clone()))
             }
-            Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
+            Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
             Event::Attack(AttackEvent::Noted(noted)) => match self.charge(noted) {
                 Some(observed) => Replay::Decide(AttackEvent::Observed(observed)),
                 None => Replay::Keep,
@@ -269,11 +269,11 @@ enum Replay {
 
 /// A model with the hosts and lists of [`standing`], and without blocks for attacks. It stands in
 /// for the past state when two sets of settings are compared.
-pub fn model_of(standing: Vec<Event>) -> Model {
+pub fn model_of(known_sources: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
     let (command, origin) = (CommandId::default(), Origin { host, incarnation, sequence });
     let recorded = |event| Recorded { observed_at: Timestamp::default(), salt: Salt::default(), event };
-    let events = standing.into_iter().map(recorded).collect();
+    let events = known_sources.into_iter().map(recorded).collect();
     let mut model = Model::default();
     model.evolve(
         LogIndex::default(),
@@ -283,7 +283,7 @@ pub fn model_of(standing: Vec<Event>) -> Model {
 }
 
 /// The hosts and list entries in force, as events.
-pub fn standing(views: &ReadModels, now: Timestamp) -> Vec<Event> {
+pub fn known_sources(views: &ReadModels, now: Timestamp) -> Vec<Event> {
     let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| {
         Event::Host(HostEvent::Enrolled(HostEnrolled {
             host: row.host,

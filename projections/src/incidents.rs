@@ -134,7 +134,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         Event::Attack(
             AttackEvent::Observed(_)
             | AttackEvent::StrikesCounted(_)
-            | AttackEvent::StandingSeen(_)
+            | AttackEvent::KnownSourcesSeen(_)
             | AttackEvent::PhonesSpared(_),
         ) => None,
         Event::Denylist(_)

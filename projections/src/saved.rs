@@ -88,7 +88,7 @@ impl Folded {
     pub fn lasting_hash(mut self) -> [u8; 32] {
         let (customers, kept) = Default::default();
         self.forget(&Forgotten { erasure: Some(Erasure::ALL), covers_old_events: true, customers, kept });
-        (self.model.standing, self.views.standing) = Default::default();
+        (self.model.known_sources, self.views.known_sources) = Default::default();
         self.views.drop_summary();
         crate::state_hash(&self.model, &self.views)
     }

@@ -77,7 +77,7 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
     match event {
         Event::Attack(event) => all.of_attack(event),
         Event::Denylist(event) => all.of_denylist(event),
-        Event::Settings(SettingsEvent::StandingRemoved(event)) => all.address(event.source),
+        Event::Settings(SettingsEvent::KnownSourceRemoved(event)) => all.address(event.source),
         Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => &mut all,
         Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => &mut all,
         Event::Settings(SettingsEvent::UrlSealed(_)) => &mut all,
@@ -177,7 +177,7 @@ impl<'a> Subjects<'a> {
             AttackEvent::StrikesCounted(event) => {
                 self.addresses(event.deltas.iter().map(|delta| delta.source))
             }
-            AttackEvent::StandingSeen(event) => self.addresses(event.pairs.iter().map(|pair| pair.source)),
+            AttackEvent::KnownSourcesSeen(event) => self.addresses(event.pairs.iter().map(|pair| pair.source)),
             AttackEvent::PhonesSpared(event) => self.address(network_of(event.source, Scope::AroundPhones)),
         }
     }

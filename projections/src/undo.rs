@@ -69,7 +69,7 @@ impl Undo {
             Kind::AttackObserved
             | Kind::NoteObserved
             | Kind::AttackRolledUp
-            | Kind::StandingSeen
+            | Kind::KnownSourcesSeen
             | Kind::PhonesSpared
             | Kind::AddressBlocked
             | Kind::UsageRecorded
@@ -173,7 +173,7 @@ impl Undo {
             | Kind::AddressDelisted
             | Kind::SettingsChanged
             | Kind::GeoDatabaseChosen
-            | Kind::StandingRemoved
+            | Kind::KnownSourceRemoved
             | Kind::HostEnrolled
             | Kind::HostActive
             | Kind::HostInactive

@@ -23,7 +23,7 @@ mod servers;
 mod service;
 mod prepared;
 mod silence;
-mod standing;
+mod mitigation;
 mod strike;
 mod tables;
 mod waiting;

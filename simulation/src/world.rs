@@ -580,7 +580,7 @@ fn provisional(observation: &Observation) -> Option<IpAddr> {
         AttackEvent::Observed(_)
         | AttackEvent::Noted(_)
         | AttackEvent::StrikesCounted(_)
-        | AttackEvent::StandingSeen(_)
+        | AttackEvent::KnownSourcesSeen(_)
         | AttackEvent::PhonesSpared(_) => None,
     }
 }

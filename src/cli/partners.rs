@@ -67,8 +67,8 @@ fn list(List { address, format, host }: &List) -> Result<(), Failure> {
     Ok(())
 }
 
-fn row(standing: &Standing) -> [String; 5] {
-    let Standing { source, system, system_name, since, until, why, .. } = standing;
+fn row(known_source: &Standing) -> [String; 5] {
+    let Standing { source, system, system_name, since, until, why, .. } = known_source;
     let system = system.as_deref().unwrap_or("all");
     let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
     [source.clone(), format!("{system}{name}"), or_never(Some(since)), or_never(Some(until)), why.clone()]

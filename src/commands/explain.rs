@@ -83,7 +83,7 @@ fn text(explained: &Explanation) -> Vec<String> {
     if let Some(Allowance { network, by, note: text, .. }) = &explained.allowed {
         lines.push(format!("Allowed: {network} by {by}{}", note(text)));
     }
-    lines.extend(section("Known source", &explained.standing, 0, standing));
+    lines.extend(section("Known source", &explained.standing, 0, known_source));
     lines.extend(section("Feeds that list it", explained.feeds.as_deref().unwrap_or_default(), 0, feed));
     lines.extend(section("Blocks", &explained.blocks, 0, block));
     lines.extend(section("Attacks", &explained.attacks, explained.attacks_total, attack));
@@ -101,7 +101,7 @@ fn section<T>(title: &str, items: &[T], total: usize, line: fn(&T) -> String) ->
     std::iter::once(title).chain(items.iter().map(|item| format!("  {}", line(item)))).collect()
 }
 
-fn standing(Standing { system, system_name, until: Time(until), why, .. }: &Standing) -> String {
+fn known_source(Standing { system, system_name, until: Time(until), why, .. }: &Standing) -> String {
     let system = system.as_deref().unwrap_or("all systems");
     let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
     format!("at {system}{name} until {until}  {why}")

@@ -91,8 +91,8 @@ pub enum Input {
         /// The caller's name for it.
         ticket: Ticket,
     },
-    /// Asks where each projection stands; answered by [`Output::Standings`].
-    Standings {
+    /// Asks where each projection stands; answered by [`Output::KnownSources`].
+    KnownSources {
         /// The caller's name for it.
         ticket: Ticket,
     },
@@ -210,7 +210,7 @@ pub enum Output {
         hash: [u8; 32],
     },
     /// Where each projection stands.
-    Standings {
+    KnownSources {
         /// The caller's name for it.
         ticket: Ticket,
         /// One for each.

@@ -39,7 +39,7 @@ impl Node {
     pub(super) fn progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
         let progress = [Progress::of(&self.model), Progress::of(&*views)];
-        outputs.push(Output::Standings { ticket, progress });
+        outputs.push(Output::KnownSources { ticket, progress });
     }
 
     /// Serves these projections from now on, if they are nearly there.

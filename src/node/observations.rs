@@ -148,7 +148,7 @@ impl Observations {
             // reason in the log.
             AttackEvent::Observed(_) | AttackEvent::PhonesSpared(_) => Priority::Action,
             // Nothing was done about it, so a full spool may forget it.
-            AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) | AttackEvent::StandingSeen(_) => {
+            AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) | AttackEvent::KnownSourcesSeen(_) => {
                 Priority::Observation
             }
         };

@@ -589,7 +589,7 @@ impl Host {
             | Output::Retire { .. }
             | Output::Fetch(_)
             | Output::StateHash { .. }
-            | Output::Standings { .. }
+            | Output::KnownSources { .. }
             | Output::Handover(_) => Vec::new(),
         }
     }

@@ -15,7 +15,7 @@ use super::attack::{attack, host_name};
 use super::block::{Facts, Surroundings, actor_name, address_text, block};
 use super::endpoint::{Named, own_server};
 use super::shown;
-use super::standing::standing;
+use super::known_sources::known_sources;
 use crate::ports::{ClusterView, ExemptNetwork, NamedBy};
 
 /// Which feeds list an address.
@@ -57,7 +57,7 @@ pub(crate) fn explanation(
         .attacks
         .iter()
         .map(|row| attack(row, around.view, &views.endpoints, &views.circumstances));
-    let standing_rows = explanation.standing.iter().take(MAX_SHOWN);
+    let known_source_rows = explanation.known_sources.iter().take(MAX_SHOWN);
     let (decision, until) = decision(explanation.ruling.verdict);
     Explanation {
         address: explanation.address.to_string(),
@@ -94,8 +94,8 @@ pub(crate) fn explanation(
         notes_total: explanation.notes_total,
         server: explanation.server.map(|vps| own_server(explanation.address, vps)),
         system_name: Named::new(explanation.system).name,
-        standing: standing_rows.map(|row| standing(row, &views.endpoints)).collect(),
-        standing_total: explanation.standing.len(),
+        standing: known_source_rows.map(|row| known_sources(row, &views.endpoints)).collect(),
+        standing_total: explanation.known_sources.len(),
         partitions: Vec::new(),
         behind: None,
     }

@@ -63,7 +63,7 @@ pub(crate) fn messages<'a>(
             Event::Attack(
                 AttackEvent::StrikesCounted(_)
                 | AttackEvent::Noted(_)
-                | AttackEvent::StandingSeen(_)
+                | AttackEvent::KnownSourcesSeen(_)
                 | AttackEvent::PhonesSpared(_),
             )
             | Event::Host(_) => None,

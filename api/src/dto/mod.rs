@@ -22,7 +22,7 @@ pub(crate) mod page;
 pub(crate) mod selftest;
 pub(crate) mod session;
 pub(crate) mod settings;
-pub(crate) mod standing;
+pub(crate) mod known_sources;
 pub(crate) mod summary;
 pub(crate) mod user;
 

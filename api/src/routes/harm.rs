@@ -7,11 +7,11 @@ use std::net::IpAddr;
 use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, CallRetention, Dataset, InboundPorts, PortRange, HealthCheckSetting, Standing,
+    AddressList, CallRetention, Dataset, InboundPorts, PortRange, HealthCheckSetting, KnownSource,
 };
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
-use projections::decide::{PairStanding, RetentionChange, Vps, VpsState};
+use projections::decide::{KnownSourceState, RetentionChange, Vps, VpsState};
 use projections::read::ReadModels;
 
 use crate::dto::compute::protocol_of_visit;
@@ -56,7 +56,7 @@ pub(super) fn of_dropping(
         if is_denied || confirmed.contains(&IpNet::from(address)) {
             Vec::new()
         } else {
-            views.standing.of(address, now).collect()
+            views.known_sources.of(address, now).collect()
         }
     })
 }
@@ -65,11 +65,11 @@ pub(super) fn of_dropping(
 /// one address with one account is to name that account, which may be a stolen one: no harm.
 pub(super) fn of_dropping_at(
     entries: &[IpNet],
-    standing_of: impl Fn(IpAddr) -> Vec<PairStanding>,
+    known_sources_of: impl Fn(IpAddr) -> Vec<KnownSourceState>,
 ) -> Option<String> {
     let mut named = Vec::new();
     for address in entries.iter().copied().filter(names_one_address).map(|entry| entry.addr()) {
-        let pairs = standing_of(address);
+        let pairs = known_sources_of(address);
         let accounts = accounts_of(&pairs);
         if pairs.iter().any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0)) {
             let phones = if accounts == 0 { String::new() } else { format!(" and {}", phones(&pairs)) };
@@ -88,8 +88,8 @@ pub(super) fn of_suspension(views: &ReadModels, partition: &str, now: Timestamp)
         .servers_with_address()
         .filter(|(_, vps)| vps.is_on && vps.profile.partition == partition)
         .collect();
-    let mut by_server: BTreeMap<&str, Vec<PairStanding>> = BTreeMap::new();
-    for pair in views.standing.pairs(now).filter(|pair| 0 < pair.accounts) {
+    let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
+    for pair in views.known_sources.pairs(now).filter(|pair| 0 < pair.accounts) {
         if let Some(vps) = servers.get(&pair.system) {
             by_server.entry(vps.profile.name.as_str()).or_default().push(pair);
         }
@@ -119,7 +119,7 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
     // The log has no port of other systems, but their phones were seen on one of the present ports.
     let overlaps = |old: &PortRange| wanted.iter().any(|new| new.first <= old.last && old.first <= new.last);
     if named.is_empty() && !wanted.is_empty() && !current.iter().any(overlaps) {
-        let systems = BTreeSet::from_iter(views.standing.pairs(now).map(|pair| pair.system));
+        let systems = BTreeSet::from_iter(views.known_sources.pairs(now).map(|pair| pair.system));
         named.extend(systems.iter().map(|system| format!("the system at {system}")));
     }
     Some(format!("leave {} without protection, and without records of calls", listed(&named)?))
@@ -141,7 +141,7 @@ pub(super) fn of_closed_ports(
     };
     // The filter knows the phones only once a rule names them.
     let is_phone = |address: IpAddr| {
-        let mut pairs = views.standing.of(address, now);
+        let mut pairs = views.known_sources.of(address, now);
         seen.phones.contains(&address)
             || pairs.any(|pair| 0 < pair.accounts && vps.profile.has_address(pair.system))
     };
@@ -205,12 +205,12 @@ pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = 
     Some(format!("also move {names} back, although no recent takeover or drain has moved them away"))
 }
 
-fn accounts_of(pairs: &[PairStanding]) -> usize {
+fn accounts_of(pairs: &[KnownSourceState]) -> usize {
     pairs.iter().map(|pair| usize::from(pair.accounts)).sum()
 }
 
-fn phones(pairs: &[PairStanding]) -> String {
-    let is_capped = pairs.iter().any(|pair| Standing::MAX_ACCOUNTS <= pair.accounts);
+fn phones(pairs: &[KnownSourceState]) -> String {
+    let is_capped = pairs.iter().any(|pair| KnownSource::MAX_ACCOUNTS <= pair.accounts);
     match accounts_of(pairs) {
         1 => "1 working phone".to_owned(),
         count if is_capped => format!("{count} or more working phones"),

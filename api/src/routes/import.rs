@@ -236,7 +236,7 @@ fn effect(entry: &FileEntry, (views, list): (&ReadModels, AddressList), now: Tim
             let reason = format!("{network} is or holds {why}, which is never blocked");
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
-        if names_one_address(&network) && views.standing.has(network.addr(), now) {
+        if names_one_address(&network) && views.known_sources.has(network.addr(), now) {
             let reason =
                 format!("phones or a trunk work from {}; to cut them off, deny it by itself", network.addr());
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);

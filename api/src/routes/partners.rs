@@ -1,10 +1,10 @@
 //! Which sources have standing at which telephone system, and its removal.
 
 use http::StatusCode;
-use log_format::event::{Privilege, StandingRemoved};
+use log_format::event::{Privilege, KnownSourceRemoved};
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
-use projections::read::{StandingKind, StandingQuery, TextFilter};
+use projections::read::{KnownSourceKind, KnownSourceQuery, TextFilter};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -14,7 +14,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::dto::page::{self, List};
-use crate::dto::standing::standing;
+use crate::dto::known_sources::known_sources;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -41,9 +41,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.catch_up(as_of.map(LogIndex::new)).await?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let found = views.find_standing(StandingQuery { text: text.as_ref(), kind, page }, now);
+        let found = views.find_known_sources(KnownSourceQuery { text: text.as_ref(), kind, page }, now);
         List {
-            items: found.items.iter().map(|row| standing(row, &views.endpoints)).collect(),
+            items: found.items.iter().map(|row| known_sources(row, &views.endpoints)).collect(),
             total: found.total,
             as_of: views.applied().get(),
             now: now.to_string(),
@@ -51,12 +51,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-fn parse_kind(name: &str) -> Result<StandingKind, ApiError> {
+fn parse_kind(name: &str) -> Result<KnownSourceKind, ApiError> {
     match name {
-        "accounts" => Ok(StandingKind::Accounts),
-        "trunk" => Ok(StandingKind::Trunk),
-        "partner" => Ok(StandingKind::Partner),
-        "removed" => Ok(StandingKind::Removed),
+        "accounts" => Ok(KnownSourceKind::Accounts),
+        "trunk" => Ok(KnownSourceKind::Trunk),
+        "partner" => Ok(KnownSourceKind::Partner),
+        "removed" => Ok(KnownSourceKind::Removed),
         _ => {
             let advice =
                 format!("'{name}' is not a kind of known source; use accounts, trunk, partner or removed");
@@ -67,6 +67,6 @@ fn parse_kind(name: &str) -> Result<StandingKind, ApiError> {
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let source = parse_address("address", call.path_value("address"))?;
-    let removed = StandingRemoved { source, by: call.actor()? };
-    respond::written(StatusCode::OK, call.submit(CommandBody::RemoveStanding(removed)).await?)
+    let removed = KnownSourceRemoved { source, by: call.actor()? };
+    respond::written(StatusCode::OK, call.submit(CommandBody::RemoveKnownSource(removed)).await?)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::protection::PutFirewallSettings;
 use http::StatusCode;
 use log_format::event::Privilege;
-use projections::backtest::{Backtest, model_of, standing};
+use projections::backtest::{Backtest, model_of, known_sources};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -40,14 +40,14 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let since = since.unwrap_or(At::Time(now.before(USUAL)));
     let wanted = Wanted::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
-    let (current, standing) = {
+    let (current, known_source) = {
         let views = reads.views();
-        (views.settings.current().clone(), standing(&views, now))
+        (views.settings.current().clone(), known_sources(&views, now))
     };
     let changes = wanted.changes(&current);
     check_countries_exist(&changes, &current)?;
     let other = current.after(changes, now).map_err(|no| ApiError::rejected(&(&no).into()))?;
-    let model = model_of(standing);
+    let model = model_of(known_source);
     let tests = [Backtest::new(model.clone(), current), Backtest::new(model, other)];
     let Judged { tests, since, until } = reads.backtest(tests, since).await.map_err(past::problem)?;
     let [was, would] = &tests;

@@ -1,7 +1,7 @@
 //! Changes that would do more than they say are refused until they are confirmed.
 
 use http::StatusCode;
-use log_format::event::{Standing, StandingSeen};
+use log_format::event::{KnownSource, KnownSourcesSeen};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
@@ -12,8 +12,8 @@ use super::host::Host;
 async fn work_from(site: &Site, source: u8, server: &str, accounts: u8) {
     let system = site.get(&format!("vps/{server}")).await["address"].as_str().unwrap().parse().unwrap();
     let source = [192, 0, 2, source].into();
-    let pair = Standing { source, system, accounts, shared_port: None, is_trunk: false };
-    site.host.world.observe(CommandBody::Observe(StandingSeen { pairs: vec![pair] }.into()));
+    let pair = KnownSource { source, system, accounts, shared_port: None, is_trunk: false };
+    site.host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![pair] }.into()));
 }
 
 /// What the host says that a request would do.

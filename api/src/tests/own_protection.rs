@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Standing, StandingSeen, Text};
+use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, KnownSource, KnownSourcesSeen, Text};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
@@ -265,14 +265,14 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
         };
         host.world.advance(Duration::from_secs(1));
         host.world.observe(CommandBody::Observe(noted.into()));
-        let pair = Standing {
+        let pair = KnownSource {
             source,
             system: [10, 9, 9, 9].into(),
             accounts: 2,
             shared_port: None,
             is_trunk: false,
         };
-        host.world.observe(CommandBody::Observe(StandingSeen { pairs: vec![pair] }.into()));
+        host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![pair] }.into()));
         guess(&host, OFFICE, server);
     }
     let lines = customer.get("/api/v1/partitions/bank/forgotten-lines").await.ok();

@@ -2,8 +2,8 @@
 
 use http::{Method, StatusCode};
 use log_format::event::{
-    AttackKind, AttackObserved, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Standing,
-    StandingSeen, Text,
+    AttackKind, AttackObserved, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, KnownSource,
+    KnownSourcesSeen, Text,
 };
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use crate::ports::Reads;
 /// A proxy at 192.0.2.31, a trunk at .32 and a partner at .33. The proxy also has a phone at a
 /// second system.
 pub(super) fn report(host: &Host) {
-    let pair = |source: u8, system: u8, accounts| Standing {
+    let pair = |source: u8, system: u8, accounts| KnownSource {
         source: [192, 0, 2, source].into(),
         system: [10, 1, 35, system].into(),
         accounts,
@@ -22,7 +22,7 @@ pub(super) fn report(host: &Host) {
         is_trunk: accounts == 0,
     };
     let pairs = vec![pair(32, 18, 0), pair(31, 18, 8), pair(31, 19, 1)];
-    host.world.observe(CommandBody::Observe(StandingSeen { pairs }.into()));
+    host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs }.into()));
     let noted = NoteObserved {
         kind: NoteKind::BusinessPartner,
         source: [192, 0, 2, 33].into(),
@@ -40,7 +40,7 @@ pub(super) fn report(host: &Host) {
 }
 
 #[tokio::test]
-async fn standing_is_listed_with_its_reason_searched_and_paged() {
+async fn known_source_is_listed_with_its_reason_searched_and_paged() {
     let host = Host::with_partitions().await;
     let client = host.signed_in().await;
     super::endpoints::name(&client).await;

@@ -2,7 +2,7 @@
 //! 203.0.113.9 at 443, and has refused 203.0.113.66 at 3306.
 
 use http::StatusCode;
-use log_format::event::{Standing, StandingSeen};
+use log_format::event::{KnownSource, KnownSourcesSeen};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
@@ -65,8 +65,8 @@ async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
     assert_eq!(local.patch(PORTS, &request_body).await.code(), "would_harm");
     let system = local.get("/api/v1/vps/bank1").await.ok()["address"].as_str().unwrap().parse().unwrap();
     let source = [203, 0, 113, 9].into();
-    let pair = Standing { source, system, accounts: 1, shared_port: None, is_trunk: false };
-    host.world.observe(CommandBody::Observe(StandingSeen { pairs: vec![pair] }.into()));
+    let pair = KnownSource { source, system, accounts: 1, shared_port: None, is_trunk: false };
+    host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![pair] }.into()));
     local.patch(PORTS, &request_body).await.ok();
 }
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AttackKind, Evidence, NoteKind, NoteObserved, Rule, Standing, StandingSeen, StoreKind, Text,
+    AttackKind, Evidence, NoteKind, NoteObserved, Rule, KnownSource, KnownSourcesSeen, StoreKind, Text,
 };
 use projections::decide::{CommandBody, Report};
 use serde_json::{Value, json};
@@ -179,8 +179,8 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
         world.attack_at(system, source, b"phone", Evidence::Proven);
     }
     let office =
-        Standing { source: [192, 0, 2, 31].into(), system, accounts: 1, shared_port: None, is_trunk: false };
-    world.observe(CommandBody::Observe(StandingSeen { pairs: vec![office] }.into()));
+        KnownSource { source: [192, 0, 2, 31].into(), system, accounts: 1, shared_port: None, is_trunk: false };
+    world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![office] }.into()));
     for (path, member, found) in [
         ("schedules?q=bank", "name", "fast"),
         ("schedules?kind=backup", "name", ""),

@@ -15,7 +15,7 @@ impl SettingsEvent {
             Self::GeoDatabaseChosen(event) => &event.by,
             Self::EndpointNamed(event) => &event.by,
             Self::EndpointUnnamed(event) => &event.by,
-            Self::StandingRemoved(event) => &event.by,
+            Self::KnownSourceRemoved(event) => &event.by,
             Self::UrlSealed(event) => &event.by,
         }
     }

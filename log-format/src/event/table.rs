@@ -186,7 +186,7 @@ events! {
         /// An observation worth reporting that is no attack.
         0x0103 Noted(NoteObserved), schema 2, Attack;
         /// Sources have working accounts or a trunk at telephone systems.
-        0x0104 StandingSeen(StandingSeen), schema 1, Attack, level 6;
+        0x0104 KnownSourcesSeen(KnownSourcesSeen) as "StandingSeen", schema 1, Attack, level 6;
         /// A block at one telephone system lets these phones through.
         0x0105 PhonesSpared(PhonesSpared), schema 1, Attack, level 16;
     }
@@ -214,7 +214,7 @@ events! {
         /// A telephone system has no name any more.
         0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
         /// An administrator removed an address's standing at all telephone systems.
-        0x0305 StandingRemoved(StandingRemoved), schema 1, Audit, level 6;
+        0x0305 KnownSourceRemoved(KnownSourceRemoved) as "StandingRemoved", schema 1, Audit, level 6;
         /// The cluster keeps the URL of the webhook or of a feed sealed.
         0x0306 UrlSealed(UrlSealed), schema 1, Audit, level 18;
     }

@@ -178,7 +178,7 @@ pub(super) fn networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
         match (event, network(event)) {
             (Event::Settings(SettingsEvent::EndpointNamed(named)), _) => networks.push(named.network),
             (Event::Settings(SettingsEvent::EndpointUnnamed(named)), _) => networks.push(named.network),
-            (Event::Settings(SettingsEvent::StandingRemoved(removed)), _) => {
+            (Event::Settings(SettingsEvent::KnownSourceRemoved(removed)), _) => {
                 networks.push(removed.source.into())
             }
             (Event::Access(AccessEvent::SignInsFailed(failed)), _) => {

@@ -10,7 +10,7 @@ use log_format::event::{
     HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
     HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
     PartitionRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved, StateSaved, Text, UrlSealed,
+    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved, StateSaved, Text, UrlSealed,
 };
 use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::access::sessions;
 use super::cluster::{addresses, authorities, chapters, hosts, join_tokens};
-use super::protection::{denylist, endpoints, feeds, lists, release, sealed_urls, settings, standing};
+use super::protection::{denylist, endpoints, feeds, lists, release, sealed_urls, settings, known_sources};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
 use crate::alert_kinds::AlertKind;
 
@@ -171,7 +171,7 @@ pub enum CommandBody {
     /// Remove the name of a telephone system.
     UnnameEndpoint(EndpointUnnamed),
     /// Remove an address's standing at all telephone systems.
-    RemoveStanding(StandingRemoved),
+    RemoveKnownSource(KnownSourceRemoved),
     /// Keep the URL of the webhook or of a feed sealed, unless that has changed meanwhile.
     SealUrl(UrlSealed),
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
@@ -374,7 +374,7 @@ impl CommandBody {
             }
             Self::NameEndpoint(named) => named.clone().into(),
             Self::UnnameEndpoint(unnamed) => unnamed.clone().into(),
-            Self::RemoveStanding(removed) => removed.clone().into(),
+            Self::RemoveKnownSource(removed) => removed.clone().into(),
             Self::SealUrl(sealed) => sealed.clone().into(),
             Self::AnnounceKey(announced) => Event::Host(HostEvent::KeyAnnounced(announced.clone())),
             Self::ReportVersions(reported) => reported.clone().into(),
@@ -429,7 +429,7 @@ impl CommandBody {
             Event::Settings(SettingsEvent::GeoDatabaseChosen(chosen)) => Self::ChooseGeoDatabase(chosen),
             Event::Settings(SettingsEvent::EndpointNamed(named)) => Self::NameEndpoint(named),
             Event::Settings(SettingsEvent::EndpointUnnamed(unnamed)) => Self::UnnameEndpoint(unnamed),
-            Event::Settings(SettingsEvent::StandingRemoved(removed)) => Self::RemoveStanding(removed),
+            Event::Settings(SettingsEvent::KnownSourceRemoved(removed)) => Self::RemoveKnownSource(removed),
             Event::Settings(SettingsEvent::UrlSealed(sealed)) => Self::SealUrl(sealed),
             Event::Host(HostEvent::KeyAnnounced(announced)) => Self::AnnounceKey(announced),
             Event::Host(HostEvent::VersionsReported(reported)) => Self::ReportVersions(reported),
@@ -491,7 +491,7 @@ impl CommandBody {
             | Self::UnblockAddresses { .. }
             | Self::DelistNetworks { .. }
             | Self::UnnameEndpoint(_)
-            | Self::RemoveStanding(_)
+            | Self::RemoveKnownSource(_)
             | Self::ExpireBlocks
             | Self::EnrolHost { .. }
             | Self::ReportAddresses(_)
@@ -569,8 +569,8 @@ impl Command {
             CommandBody::UnnameEndpoint(EndpointUnnamed { network, by: _ }) => {
                 endpoints::unname(&model.endpoints, EndpointUnnamed { network, by })
             }
-            CommandBody::RemoveStanding(StandingRemoved { source, by: _ }) => {
-                standing::remove(&model.standing, StandingRemoved { source, by }, at)
+            CommandBody::RemoveKnownSource(KnownSourceRemoved { source, by: _ }) => {
+                known_sources::remove(&model.known_sources, KnownSourceRemoved { source, by }, at)
             }
             CommandBody::SealUrl(sealed) => Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed })),
             CommandBody::EnrolHost { host, name, addresses, peer } => {

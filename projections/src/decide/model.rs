@@ -25,7 +25,7 @@ use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
 use super::protection::strikes::Strikes;
-use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, Standings, Times};
+use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, KnownSources, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
@@ -46,7 +46,8 @@ pub struct Model {
     pub(crate) feeds: Feeds,
     pub(crate) license: Licensing,
     pub(crate) endpoints: Endpoints,
-    pub(crate) standing: Standings,
+    #[serde(rename = "standing")]
+    pub(crate) known_sources: KnownSources,
     pub(crate) sessions: Sessions,
     pub(crate) accounts: Accounts,
     pub(crate) mail: Mail,
@@ -120,12 +121,12 @@ impl Model {
         self.chapters.note_entry(at);
         for Recorded { observed_at, salt: _, event } in &envelope.events {
             self.mail.evolve(event, &self.accounts, index, at);
-            self.standing.evolve(event, index, at);
+            self.known_sources.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             self.compute.follow_owners(event, &mut self.accounts, at);
             match event {
                 Event::Mail(_)
-                | Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => {}
+                | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
                 Event::Compute(event) => {
                     // Else the next strike would end the unblock.
                     if let log_format::event::ComputeEvent::PartitionUnblocked(unblocked) = &**event {
@@ -209,7 +210,7 @@ impl Model {
     /// Removes attack data from a state of the time before its erasure.
     pub(crate) fn erase(&mut self, erasure: Erasure) {
         self.strikes = Strikes::default();
-        self.standing.erase_upto(erasure.last);
+        self.known_sources.erase_upto(erasure.last);
         self.forget_attackers(erasure);
     }
 
@@ -264,7 +265,7 @@ impl Model {
             permanent: self.addresses.denial(address, DeniedBy::Threshold, now).map(|(network, _)| network),
             feeds: None,
             border: Border::Open,
-            has_standing: self.standing.has(address, now),
+            is_known_source: self.known_sources.has(address, now),
             is_known_here: false,
         }
     }
@@ -315,8 +316,8 @@ impl Model {
     }
 
     /// Which sources have standing at which telephone system.
-    pub fn standing(&self) -> &Standings {
-        &self.standing
+    pub fn known_sources(&self) -> &KnownSources {
+        &self.known_sources
     }
 
     /// Which partition has which telephone system.
@@ -463,7 +464,7 @@ impl Model {
             feeds,
             license,
             endpoints,
-            standing,
+            known_sources,
             sessions,
             accounts,
             mail,
@@ -485,7 +486,7 @@ impl Model {
         feeds.put(out);
         license.put(out);
         endpoints.put(out);
-        standing.put(out);
+        known_sources.put(out);
         sessions.put(out);
         accounts.put(out);
         mail.put(out);

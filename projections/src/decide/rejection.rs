@@ -85,7 +85,7 @@ pub enum Rejection {
         "address: {address} is not a known source at any telephone system; `palisade partners list` shows \
          the known sources"
     )]
-    NoStanding {
+    NotAKnownSource {
         /// The address.
         address: IpAddr,
     },
@@ -428,7 +428,7 @@ impl Rejection {
             Self::NotListed { .. } => "not_listed",
             Self::NotOnList { .. } => "not_on_list",
             Self::NotNamed { .. } => "not_named",
-            Self::NoStanding { .. } => "no_standing",
+            Self::NotAKnownSource { .. } => "no_standing",
             Self::IsOver { .. } => "is_over",
             Self::DeniedByNetwork { .. } => "denied_by_network",
             Self::ListFull { .. } => "list_full",
@@ -510,7 +510,7 @@ impl Rejection {
             | Self::NotListed { .. }
             | Self::NotOnList { .. }
             | Self::NotNamed { .. }
-            | Self::NoStanding { .. }
+            | Self::NotAKnownSource { .. }
             | Self::DeniedByNetwork { .. }
             | Self::ListFull { .. }
             | Self::VersionConflict { .. }

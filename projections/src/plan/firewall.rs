@@ -288,7 +288,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         spared: spared_sources(model, now),
         allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
         never_block: never_block(model),
-        partitions: partitions::rules(model.owners(), &model.standing, now),
+        partitions: partitions::rules(model.owners(), &model.known_sources, now),
         terms: Terms::of(model, host),
     };
     for address in model.addresses.blocks.addresses() {
@@ -503,7 +503,7 @@ impl FirewallChange {
 
     /// The model has folded the whole entry, so one walk through the sources serves all of it.
     fn note_spared(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        if self.spared.is_none() && model.standing.within(network, now).next().is_some() {
+        if self.spared.is_none() && model.known_sources.within(network, now).next().is_some() {
             self.spared = Some(spared_sources(model, now));
         }
     }
@@ -572,7 +572,7 @@ fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
         let denial = model.addresses.denial(*source, DeniedBy::Person, now);
         denial.is_some_and(|(network, _)| !names_one_address(&network))
     };
-    model.standing.pairs(now).map(|pair| pair.source).filter(is_in_denied_network).collect()
+    model.known_sources.pairs(now).map(|pair| pair.source).filter(is_in_denied_network).collect()
 }
 
 fn never_block(model: &Model) -> BTreeSet<IpNet> {

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use log_format::event::{PortRange, HealthCheckSetting, VpsOption, VpsSpec};
 use log_format::time::Timestamp;
 
-use crate::decide::{PairStanding, Vps};
+use crate::decide::{KnownSourceState, Vps};
 
 /// A forward of these ports leads to SIP, whichever port that has at the server.
 const FORWARDED_SIP: PortRange = PortRange { first: 5_060, last: 5_061 };
@@ -55,12 +55,12 @@ fn unusual(mut ports: Vec<PortRange>) -> Vec<PortRange> {
 pub fn inbound(
     servers: &[&Vps],
     sip_ports: Vec<PortRange>,
-    standing: impl Iterator<Item = PairStanding>,
+    known_sources: impl Iterator<Item = KnownSourceState>,
     seen: impl Fn(&[IpAddr]) -> SeenPhones,
 ) -> Inbound {
-    let mut proofs = BTreeMap::<IpAddr, Vec<PairStanding>>::new();
+    let mut proofs = BTreeMap::<IpAddr, Vec<KnownSourceState>>::new();
     if servers.iter().any(|vps| vps.profile.ports().names_phones()) {
-        for pair in standing.filter(|pair| 0 < pair.accounts) {
+        for pair in known_sources.filter(|pair| 0 < pair.accounts) {
             proofs.entry(pair.system).or_default().push(pair);
         }
     }
@@ -82,7 +82,7 @@ pub fn inbound(
 /// The log says which sources have proven their return path, and the host which of them are still
 /// registered. While the host cannot tell, all count that are newer than the server: an older one
 /// may be of the address's former owner.
-fn phones_among(proven: &[PairStanding], seen: SeenPhones, created_at: Timestamp) -> Vec<IpAddr> {
+fn phones_among(proven: &[KnownSourceState], seen: SeenPhones, created_at: Timestamp) -> Vec<IpAddr> {
     let sources = BTreeSet::from_iter(proven.iter().map(|pair| source_of(pair.source)));
     let mut phones = seen.addresses;
     phones.retain(|address| sources.contains(&source_of(*address)));
@@ -121,8 +121,8 @@ mod tests {
         Timestamp::default().after(Duration::from_secs(seconds))
     }
 
-    fn proof(source: &str, seconds: u64) -> PairStanding {
-        PairStanding {
+    fn proof(source: &str, seconds: u64) -> KnownSourceState {
+        KnownSourceState {
             source: source.parse().unwrap(),
             system: "192.0.2.1".parse().unwrap(),
             accounts: 1,

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::precedence::names_one_address;
-use crate::decide::{Compute, Owners, PartitionLists, Standings};
+use crate::decide::{Compute, Owners, PartitionLists, KnownSources};
 use crate::spans::{AddressRange, flatten};
 
 /// The rules for the packets to one partition's systems. No two ranges of sources overlap.
@@ -34,13 +34,13 @@ impl PartitionRules {
         partition: &str,
         systems: Vec<AddressRange>,
         lists: &PartitionLists,
-        standing: &Standings,
+        known_sources: &KnownSources,
         now: Timestamp,
     ) -> Self {
         let mut entries: BTreeMap<IpNet, Option<AddressList>> =
             lists.entries(now).map(|(network, entry)| (network, Some(entry.list))).collect();
         entries
-            .extend(spared(&systems, lists, standing, now).into_iter().map(|source| (source.into(), None)));
+            .extend(spared(&systems, lists, known_sources, now).into_iter().map(|source| (source.into(), None)));
         let mut ranges = flatten(&entries);
         ranges.retain(|(_, list)| list.is_some());
         let of = |wanted| {
@@ -72,7 +72,7 @@ impl PartitionRules {
 fn spared(
     systems: &[AddressRange],
     lists: &PartitionLists,
-    standing: &Standings,
+    known_sources: &KnownSources,
     now: Timestamp,
 ) -> BTreeSet<IpAddr> {
     let mut spared = BTreeSet::new();
@@ -80,7 +80,7 @@ fn spared(
         if entry.list == AddressList::Allow || names_one_address(&network) {
             continue;
         }
-        for pair in standing.within(network, now) {
+        for pair in known_sources.within(network, now) {
             let is_of_systems = systems.iter().any(|range| range.contains(pair.system));
             let deciding = || lists.entry_for(pair.source, now).map(|(deciding, _)| deciding);
             if is_of_systems && deciding() == Some(network) {
@@ -92,14 +92,14 @@ fn spared(
 }
 
 /// The rules of all partitions that have any, and systems for which they hold.
-pub fn rules(owners: Owners<'_>, standing: &Standings, now: Timestamp) -> Vec<PartitionRules> {
+pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<PartitionRules> {
     if !owners.compute.has_partition_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
     owners.all().for_each(|(range, (partition, _))| systems.entry(partition).or_default().push(range));
     let rules = owners.compute.partition_lists().filter_map(|(partition, lists)| {
-        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, standing, now))
+        Some(PartitionRules::new(partition, systems.remove(partition)?, lists, known_sources, now))
     });
     rules.filter(|rules| !rules.is_empty()).collect()
 }

@@ -10,8 +10,8 @@ use log_format::event::{
     HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostSwitched,
     JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, ProtectionTested,
     ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded,
-    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, StandingRemoved,
-    StandingSeen, StrikesCounted, TailLossAccepted, TestOutcome,
+    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved,
+    KnownSourcesSeen, StrikesCounted, TailLossAccepted, TestOutcome,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -273,7 +273,7 @@ fn attack(event: &AttackEvent) -> String {
             spared.system,
             counted(spared.phones.len() as u64, "working phone")
         ),
-        AttackEvent::StandingSeen(StandingSeen { pairs }) => match pairs.as_slice() {
+        AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs }) => match pairs.as_slice() {
             [one] => format!("A sensor reported {} as a known source at {}.", one.source, one.system),
             many => format!("A sensor reported {} known sources.", many.len()),
         },
@@ -434,7 +434,7 @@ fn settings(event: &SettingsEvent) -> String {
         SettingsEvent::UrlSealed(sealed) => {
             format!("The cluster keeps the URL {} sealed.", quoted(&sealed.shortened))
         }
-        SettingsEvent::StandingRemoved(StandingRemoved { source, by }) => {
+        SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by }) => {
             did(by, &format!("made {source} an unknown source at all telephone systems"))
         }
         SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => {

@@ -56,7 +56,7 @@ pub use protection::order::BlockKey;
 pub use protection::partition::{Cause, Outcome, PartitionBlock, PartitionView, Ruling as PartitionRuling};
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::settings::{LastChange, SettingsView};
-pub use protection::standing::{StandingKind, StandingQuery, StandingRow};
+pub use protection::known_sources::{KnownSourceKind, KnownSourceQuery, KnownSourceRow};
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summary, SummaryView};
 
 pub use crate::block_table::network_of;
@@ -70,7 +70,7 @@ use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::Held;
 use crate::decide::{
-    Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, Standings, Times,
+    Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, KnownSources, Times,
 };
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -101,7 +101,8 @@ pub struct ReadModels {
     /// The names of telephone systems.
     pub endpoints: Endpoints,
     /// Which sources have standing at which telephone system.
-    pub standing: Standings,
+    #[serde(rename = "standing")]
+    pub known_sources: KnownSources,
     /// The sessions of all hosts.
     pub sessions: Sessions,
     /// Users, roles, partitions and API tokens.
@@ -159,7 +160,7 @@ impl ReadModels {
         let (index, at) = (position.index, envelope.accepted_at);
         let Recorded { observed_at, salt: _, event } = recorded;
         self.mail.evolve(event, &self.accounts, index, at);
-        self.standing.evolve(event, index, at);
+        self.known_sources.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
         self.compute.follow_owners(event, &mut self.accounts, at);
         match event {
@@ -173,7 +174,7 @@ impl ReadModels {
                 self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
             }
             Event::Attack(AttackEvent::StrikesCounted(_)) => {} // Not yet an attack.
-            Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => {}
+            Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());
                 self.note_latest(command, event);
@@ -229,7 +230,7 @@ impl ReadModels {
         self.attacks.erase_upto(last);
         self.notes.erase_upto(last);
         self.denylist.erase_upto(last);
-        self.standing.erase_upto(last);
+        self.known_sources.erase_upto(last);
         self.summary.erase_upto(until);
     }
 
@@ -272,7 +273,7 @@ impl ReadModels {
         match never {
             Some(_) => Held { never, ..Held::default() },
             None => Held {
-                has_standing: self.standing.has(address, now),
+                is_known_source: self.known_sources.has(address, now),
                 ..self.denylist.held(address, port, now)
             },
         }
@@ -348,7 +349,7 @@ impl ReadModels {
             feeds,
             license,
             endpoints,
-            standing,
+            known_sources,
             sessions,
             accounts,
             mail,
@@ -371,7 +372,7 @@ impl ReadModels {
         feeds.put(out);
         license.put(out);
         endpoints.put(out);
-        standing.put(out);
+        known_sources.put(out);
         sessions.put(out);
         accounts.put(out);
         mail.put(out);

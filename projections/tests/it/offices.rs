@@ -34,14 +34,14 @@ impl World {
     }
 
     fn works(&mut self, source: &str, system: &str) {
-        let pair = Standing {
+        let pair = KnownSource {
             source: ip(source),
             system: ip(system),
             accounts: 2,
             shared_port: None,
             is_trunk: false,
         };
-        self.report(StandingSeen { pairs: vec![pair] });
+        self.report(KnownSourcesSeen { pairs: vec![pair] });
     }
 
     /// Reports a proven attack, and returns its block.
@@ -153,7 +153,7 @@ fn repeats_at_one_system_last_longer_and_never_for_good() {
 }
 
 #[test]
-fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_standing() {
+fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
     let mut world = world();
     world.works(OFFICE, PBX1);
     assert_eq!(world.observe(1, strikes(ip(OFFICE), 50, 0)).len(), 1);

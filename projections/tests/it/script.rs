@@ -306,7 +306,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
                 deltas.map(|delta| format!("{} {}+{}", delta.source, delta.proven, delta.unproven)).collect();
             format!("counted {}", deltas.join(", "))
         }
-        Event::Attack(AttackEvent::StandingSeen(seen)) => format!("standing {:?}", seen.pairs),
+        Event::Attack(AttackEvent::KnownSourcesSeen(seen)) => format!("standing {:?}", seen.pairs),
         Event::Attack(AttackEvent::PhonesSpared(spared)) => format!("spared {:?}", spared.phones),
         Event::Attack(AttackEvent::Noted(noted)) => {
             format!("noted {} {}", noted.source, noted.kind.name())

@@ -165,7 +165,7 @@ fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
 }
 
 #[test]
-fn a_source_with_standing_loses_a_port_first_unless_phones_share_it() {
+fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
     let port = |port| Some(Scope::AddressPort(port));
     let ten_each = (0..50).map(|iteration| Strike { port: 1 + iteration / 10, ..wrong(1, iteration.into()) });
     let expected = [(10, port(1)), (20, port(2)), (30, port(3)), (40, port(4)), (50, Some(Scope::Address))];
@@ -191,7 +191,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
 }
 
 #[test]
-fn unproven_strikes_drop_no_source_with_standing_and_hide_no_proven_ones() {
+fn unproven_strikes_drop_no_source_with_known_source_and_hide_no_proven_ones() {
     let forged = |strike| Strike { strength: Strength::Unproven, ..strike };
     assert_eq!(drops(known(Port::Idle), from_new_ports(400).map(forged)), [(50, None)]);
     let mixed =
@@ -200,7 +200,7 @@ fn unproven_strikes_drop_no_source_with_standing_and_hide_no_proven_ones() {
 }
 
 #[test]
-fn the_strikes_of_a_source_with_standing_never_reach_the_leader() {
+fn the_strikes_of_a_source_with_known_source_never_reach_the_leader() {
     let mut rule = rule();
     (0..40).for_each(|number| _ = outcome(&mut rule, wrong(number, number), known(Port::Idle)));
     assert_eq!(rule.drain(at(10_000)), []);

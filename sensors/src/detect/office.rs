@@ -1,6 +1,6 @@
 //! The phones and trunks that work from one address at one telephone system, each with its port.
 
-use log_format::event::Standing;
+use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
 use super::Name;
@@ -232,7 +232,7 @@ impl Office {
 
     /// Different accounts that work, at most [`Standing::MAX_ACCOUNTS`].
     pub(super) fn accounts(&self, now: u32) -> u8 {
-        count_accounts(self.phones.iter().filter(|known| known.works(now)), Standing::MAX_ACCOUNTS)
+        count_accounts(self.phones.iter().filter(|known| known.works(now)), KnownSource::MAX_ACCOUNTS)
     }
 
     /// The sockets that work, without repeats.
@@ -340,7 +340,7 @@ impl Office {
 /// The different accounts of these phones, up to `most`. Credentials for several users may be those
 /// of any account, so they add none.
 fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
-    let (mut names, mut count, mut has_any) = ([Name::default(); Standing::MAX_ACCOUNTS as usize], 0, false);
+    let (mut names, mut count, mut has_any) = ([Name::default(); KnownSource::MAX_ACCOUNTS as usize], 0, false);
     for phone in phones.filter(|phone| phone.kind != Kind::Trunk) {
         has_any = true;
         let is_new =

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use log_format::event::{AttackKind, PhonesSpared, Standing};
+use log_format::event::{AttackKind, PhonesSpared, KnownSource};
 use log_format::time::Timestamp;
 
 use super::callers::Callers;
@@ -320,8 +320,8 @@ impl Protected {
     }
 
     /// Takes over a standing that another sensor saw, or this one before a restart.
-    pub(crate) fn restore(&mut self, standing: &Standing, lasts: Duration, now: Timestamp) {
-        let Standing { source, system, accounts, shared_port, is_trunk } = *standing;
+    pub(crate) fn restore(&mut self, known_source: &KnownSource, lasts: Duration, now: Timestamp) {
+        let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_source;
         let (until, now) = (now.after(lasts), seconds(now));
         if is_trunk {
             self.callers.restore(source, system, until);
@@ -335,7 +335,7 @@ impl Protected {
         }
         if known.restored(now) <= accounts {
             (known.restored, known.restored_until) = (accounts, seconds(until));
-            (known.recorded, known.recorded_at) = (accounts, seconds(until.before(Standing::LASTS)));
+            (known.recorded, known.recorded_at) = (accounts, seconds(until.before(KnownSource::LASTS)));
         }
         if known.shared_port == 0 {
             known.shared_port = shared_port.unwrap_or_default();
@@ -360,7 +360,7 @@ impl Protected {
             return Neighbours { is_unsure: is_crowded, ..Neighbours::default() };
         };
         let (listed, restored) = (known.office.accounts(now), known.restored(now));
-        let may_lack = !known.has_restored_phones && (listed < restored || restored == Standing::MAX_ACCOUNTS);
+        let may_lack = !known.has_restored_phones && (listed < restored || restored == KnownSource::MAX_ACCOUNTS);
         let (is_unsure, accounts) = (may_lack && now < known.unsure_until, listed.max(restored));
         let is_shared =
             1 < accounts && (known.is_balancer || (listed < restored && known.shared_port == port));
@@ -448,15 +448,15 @@ impl Protected {
     }
 
     /// Standings that have grown since the last call, or that are due again.
-    pub(crate) fn drain_standing(&mut self, now: Timestamp) -> Vec<Standing> {
+    pub(crate) fn drain_known_sources(&mut self, now: Timestamp) -> Vec<KnownSource> {
         let mut pairs = std::mem::take(&mut self.unrecorded);
         pairs.sort_unstable();
         pairs.dedup();
-        let standing = |(source, system)| {
+        let known_source = |(source, system)| {
             let known = self.table.get(&self.pair(source, system)).filter(|known| known.has(seconds(now)));
             let accounts = known.map_or(0, |known| known.office.accounts(seconds(now)));
             let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && 1 < accounts);
-            Standing {
+            KnownSource {
                 source,
                 system,
                 accounts,
@@ -464,7 +464,7 @@ impl Protected {
                 is_trunk: self.callers.has(source, system, now),
             }
         };
-        pairs.into_iter().map(standing).collect()
+        pairs.into_iter().map(known_source).collect()
     }
 
     /// Whether an account works from the source.

@@ -66,25 +66,25 @@ fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
 }
 
 #[test]
-fn a_standing_is_recorded_when_it_grows_and_twice_a_day() {
+fn a_known_source_is_recorded_when_it_grows_and_twice_a_day() {
     let mut protected = list();
     let recorded = (0..30).filter_map(|hour| {
         let user = 1 + u32::from(hour == 3);
         succeed(&mut protected, 5060, (user, user), hour);
-        protected.drain_standing(at(hour)).pop().map(|standing| (hour, standing.accounts))
+        protected.drain_known_sources(at(hour)).pop().map(|known_source| (hour, known_source.accounts))
     });
     assert_eq!(recorded.collect::<Vec<_>>(), [(0, 1), (3, 2), (15, 2), (27, 1)]);
 }
 
 #[test]
-fn a_restored_standing_holds_until_its_end_and_is_not_recorded_again() {
+fn a_restored_known_source_holds_until_its_end_and_is_not_recorded_again() {
     let mut protected = list();
     let proxy =
-        Standing { source: OFFICE, system: VICTIM, accounts: 8, shared_port: Some(5060), is_trunk: false };
+        KnownSource { source: OFFICE, system: VICTIM, accounts: 8, shared_port: Some(5060), is_trunk: false };
     protected.restore(&proxy, Duration::from_secs(20 * 3_600), at(0));
     succeed(&mut protected, 5060, (1, 1), 1);
     assert_eq!([1, 2].map(|hour| protected.neighbours(PATH, 1, at(hour)).is_unsure), [true, false]);
-    assert_eq!(protected.drain_standing(at(1)), []);
+    assert_eq!(protected.drain_known_sources(at(1)), []);
     assert_eq!([1, 21].map(|hour| seen(&protected, 5060, hour)), [(8, Port::Shared), (1, Port::Phone)]);
     protected.withdraw(OFFICE);
     assert!(!protected.knows(OFFICE, VICTIM, at(2)) && !protected.has_within(OFFICE, Subject::OWN, at(2)));

@@ -155,7 +155,7 @@ impl Visibility {
 
     /// All that the rules need to know about the victim of a request, in one lookup.
     #[inline]
-    pub(crate) fn standing(&self, victim: IpAddr, now: Timestamp) -> VictimState {
+    pub(crate) fn known_source(&self, victim: IpAddr, now: Timestamp) -> VictimState {
         self.known(victim).map_or(VictimState::default(), |known| VictimState {
             has_responded: known.answered != Timestamp::ZERO,
             is_down: known.is_down(now),

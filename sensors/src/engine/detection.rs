@@ -17,7 +17,7 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 
-use super::standing::Consequence;
+use super::mitigation::Consequence;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::reports::VerdictScope;
 use crate::detect::{Subject, line};

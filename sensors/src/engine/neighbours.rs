@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use ipnet::IpNet;
-use log_format::event::{AttackObserved, Evidence, NoteObserved, Rule, Sanction, Scope, Standing};
+use log_format::event::{AttackObserved, Evidence, NoteObserved, Rule, Sanction, Scope, KnownSource};
 use log_format::time::Timestamp;
 
 use super::{Engine, CapturedMessage};
@@ -195,31 +195,31 @@ impl Engine {
     }
 
     /// The standings that servers have gained at other servers since the last call.
-    pub(super) fn drain_neighbours_standing(&mut self, at: Timestamp) -> Vec<Standing> {
+    pub(super) fn drain_known_neighbours(&mut self, at: Timestamp) -> Vec<KnownSource> {
         let key = self.key;
-        let standings = self.engine_for_servers().map(|engine| engine.drain_standing(at));
-        standings.into_iter().flatten().map(|standing| with_aliases(key, &standing)).collect()
+        let known_sources = self.engine_for_servers().map(|engine| engine.drain_known_sources(at));
+        known_sources.into_iter().flatten().map(|known_sources| with_aliases(key, &known_sources)).collect()
     }
 
     /// Takes over a standing, if it is that of one server at another.
-    pub(super) fn restore_neighbours_standing(
+    pub(super) fn restore_known_neighbours(
         &mut self,
-        standing: &Standing,
+        known_sources: &KnownSource,
         at: Timestamp,
         until: Timestamp,
     ) {
-        let aliased = with_aliases(self.key, standing);
-        if self.servers.are_neighbours(standing.source, standing.system)
+        let aliased = with_aliases(self.key, known_sources);
+        if self.servers.are_neighbours(known_sources.source, known_sources.system)
             && let Some(engine) = self.engine_for_servers()
         {
-            engine.restore_standing(&aliased, at, until);
+            engine.restore_known_sources(&aliased, at, until);
         }
     }
 
     /// Forgets the standing of a server at other servers.
-    pub(super) fn withdraw_neighbours_standing(&mut self, source: IpAddr) {
+    pub(super) fn withdraw_known_neighbours(&mut self, source: IpAddr) {
         if let Some(neighbours) = &mut self.neighbours {
-            neighbours.engine.withdraw_standing(alias(self.key, source));
+            neighbours.engine.withdraw_known_sources(alias(self.key, source));
         }
     }
 
@@ -239,8 +239,8 @@ fn alias(key: Key, address: IpAddr) -> IpAddr {
     Ipv6Addr::from_bits(v6.to_bits() ^ (u128::from(network) << 64)).into()
 }
 
-fn with_aliases(key: Key, standing: &Standing) -> Standing {
-    Standing { source: alias(key, standing.source), system: alias(key, standing.system), ..*standing }
+fn with_aliases(key: Key, known_sources: &KnownSource) -> KnownSource {
+    KnownSource { source: alias(key, known_sources.source), system: alias(key, known_sources.system), ..*known_sources }
 }
 
 #[cfg(test)]

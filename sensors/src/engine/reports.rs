@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::{Rule, Standing};
+use log_format::event::{Rule, KnownSource};
 use log_format::time::Timestamp;
 
 use super::Engine;
@@ -56,17 +56,17 @@ impl Engine {
     }
 
     /// Standings that have grown since the last call, and others twice a day.
-    pub fn drain_standing(&mut self, at: Timestamp) -> Vec<Standing> {
-        let mut standings = self.protected.drain_standing(self.timeline.at(at));
-        standings.extend(self.drain_neighbours_standing(at));
-        standings
+    pub fn drain_known_sources(&mut self, at: Timestamp) -> Vec<KnownSource> {
+        let mut known_sources = self.protected.drain_known_sources(self.timeline.at(at));
+        known_sources.extend(self.drain_known_neighbours(at));
+        known_sources
     }
 
     /// Takes over a standing that another sensor has seen, or this one before a restart. It lasts
     /// until `until`, by a clock that shows `at` now.
-    pub fn restore_standing(&mut self, standing: &Standing, at: Timestamp, until: Timestamp) {
-        self.protected.restore(standing, until.since(at), self.timeline.at(at));
-        self.restore_neighbours_standing(standing, at, until);
+    pub fn restore_known_sources(&mut self, known_sources: &KnownSource, at: Timestamp, until: Timestamp) {
+        self.protected.restore(known_sources, until.since(at), self.timeline.at(at));
+        self.restore_known_neighbours(known_sources, at, until);
     }
 
     /// Takes over phones that the host knows to be registered, so that no drop hits them.
@@ -78,9 +78,9 @@ impl Engine {
     }
 
     /// Forgets the working accounts and answered calls of a source.
-    pub fn withdraw_standing(&mut self, source: IpAddr) {
+    pub fn withdraw_known_sources(&mut self, source: IpAddr) {
         self.protected.withdraw(source.to_canonical());
-        self.withdraw_neighbours_standing(source.to_canonical());
+        self.withdraw_known_neighbours(source.to_canonical());
     }
 
     /// Whether a source came near the limit of wrong passwords since the last call.

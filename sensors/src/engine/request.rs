@@ -221,7 +221,7 @@ impl Engine {
         }
         let asked = parties.asked;
         let callee = self.callee(captured, asked);
-        let victim = self.visibility.standing(path.victim, seen.now);
+        let victim = self.visibility.known_source(path.victim, seen.now);
         let limits = &self.prepared.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         if source.agent.is_none() {

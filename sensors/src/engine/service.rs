@@ -74,20 +74,20 @@ impl Engine {
             },
         };
         if self.service.follows(datagram.source) && self.is_genuine(&passage, origin, seen) {
-            let has_standing = || {
+            let is_known_source = || {
                 self.protected.knows(datagram.destination, datagram.source, seen.now)
                     || self.prepared.is_listed_for(datagram.destination, datagram.source)
             };
             let listens = self.prepared.ports(origin).has(datagram.source_port);
-            self.service.sent(&passage, listens, has_standing);
+            self.service.sent(&passage, listens, is_known_source);
             self.record(&passage, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
-            let has_standing = || {
+            let is_known_source = || {
                 self.protected.knows(datagram.source, datagram.destination, seen.now)
                     || self.prepared.is_listed_for(datagram.source, datagram.destination)
             };
-            self.service.received(&passage, has_standing);
+            self.service.received(&passage, is_known_source);
             self.record(&passage, datagram.payload, false, seen);
         }
     }

@@ -141,7 +141,8 @@ pub(super) struct Attempt {
     /// The callee's address of record.
     pub(super) record: Id,
     pub(super) status: u16,
-    pub(super) has_standing: bool,
+    #[serde(rename = "has_standing")]
+    pub(super) is_known_source: bool,
     /// The system takes calls to some numbers, and is not known to have the callee's.
     pub(super) is_to_other_number: bool,
 }

@@ -76,7 +76,7 @@ impl System {
     fn called(&mut self, attempt: &Attempt, now: Timestamp) {
         if self.phones.has_peer(attempt.source, attempt.caller) {
             self.called_by_phone(attempt, now);
-        } else if self.is_carrier(attempt.source, attempt.has_standing) {
+        } else if self.is_carrier(attempt.source, attempt.is_known_source) {
             self.called_by_carrier(attempt, now);
         }
     }
@@ -114,8 +114,8 @@ impl System {
         }
     }
 
-    fn is_carrier(&self, source: SocketAddr, has_standing: bool) -> bool {
-        self.carriers.has_address(source.ip()) || (has_standing && !self.phones.has_address(source.ip()))
+    fn is_carrier(&self, source: SocketAddr, is_known_source: bool) -> bool {
+        self.carriers.has_address(source.ip()) || (is_known_source && !self.phones.has_address(source.ip()))
     }
 
     fn replied(&mut self, target: &Target, status: u16, now: Timestamp) {

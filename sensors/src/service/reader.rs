@@ -186,7 +186,7 @@ impl Reader {
     }
 
     /// Reads a message that a followed system has sent. `listens`: it comes from a port for SIP.
-    pub(crate) fn sent(&mut self, transit: &MessageInTransit<'_, '_>, listens: bool, has_standing: impl Fn() -> bool) {
+    pub(crate) fn sent(&mut self, transit: &MessageInTransit<'_, '_>, listens: bool, is_known_source: impl Fn() -> bool) {
         let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else { return };
         activity.has_sent = true;
         activity.has_reported |= transit.origin == Source::ReportedConnection;
@@ -197,17 +197,17 @@ impl Reader {
                 if listens && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(transit.from.port());
                 }
-                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &has_standing) {
+                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &is_known_source) {
                     peer.requesters.clear();
                     peer.has_response = true;
                 }
-                self.own_response(transit, status, has_standing);
+                self.own_response(transit, status, is_known_source);
             }
         }
     }
 
     /// Reads a message to a followed system.
-    pub(crate) fn received(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: impl Fn() -> bool) {
+    pub(crate) fn received(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: impl Fn() -> bool) {
         let (message, system) = (transit.message, transit.to.ip());
         let method = match message.start {
             StartLine::Request { method, .. } => method,
@@ -224,11 +224,11 @@ impl Reader {
         } else if method == b"INVITE" && !is_in_dialog(message) {
             self.invites.insert((system, ids::transaction(message)), message.has_credentials());
             if message.has_credentials() {
-                self.note_credentials(transit, has_standing());
+                self.note_credentials(transit, is_known_source());
             }
         }
         if method != b"ACK" {
-            self.note_requester(transit, has_standing);
+            self.note_requester(transit, is_known_source);
         }
     }
 
@@ -271,7 +271,7 @@ impl Reader {
         }
     }
 
-    fn own_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, has_standing: impl Fn() -> bool) {
+    fn own_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: impl Fn() -> bool) {
         let (message, system) = (transit.message, transit.from.ip());
         let key = || (system, ids::transaction(message));
         let method = method_of(message);
@@ -287,7 +287,7 @@ impl Reader {
             {
                 self.numbers.called(system, to.user());
             }
-            self.note_called(transit, status, has_standing());
+            self.note_called(transit, status, is_known_source());
         }
         let opens = opening.is_some();
         let (step, is_provoked) = match (status, method) {
@@ -303,7 +303,7 @@ impl Reader {
             }
             (300.., b"REGISTER") => {
                 if let Some(request) = self.registers.remove(&key()) {
-                    self.note_not_registered(transit, (&request, status), has_standing);
+                    self.note_not_registered(transit, (&request, status), is_known_source);
                 }
                 return;
             }
@@ -317,8 +317,8 @@ impl Reader {
             (200..=299, b"BYE") => (CallStep::Ended, false),
             (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
             (300.., b"INVITE") => {
-                let has_standing = has_standing();
-                (CallStep::Refused { status, is_known: opens && has_standing }, !has_standing)
+                let is_known_source = is_known_source();
+                (CallStep::Refused { status, is_known: opens && is_known_source }, !is_known_source)
             }
             _ => return,
         };

@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use log_format::event::{Rule, Sanction, Scope, Standing};
+use log_format::event::{Rule, Sanction, Scope, KnownSource};
 
 use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire};
@@ -114,7 +114,7 @@ fn calls_that_the_system_has_tried_are_no_guesses() {
 }
 
 #[test]
-fn standing_that_he_gets_himself_buys_fifty() {
+fn known_source_that_he_gets_himself_buys_fifty() {
     fn asked_by(wire: &mut Wire, from: SocketAddrV4, method: &'static str) -> RequestSpec {
         wire.wait(Duration::from_secs(1));
         RequestSpec { from, to: SocketAddrV4::new(WHO.into(), 5060), ..ask(method, 0, "trial") }
@@ -275,10 +275,10 @@ fn a_partner_of_one_system_is_a_unknown_source_at_another() {
 fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart() {
     let mut before = line();
     (50..56).for_each(|user| ask("REGISTER", 5060, user).attempt(&mut before, 200));
-    let standings: Vec<Standing> = before.engine.drain_standing(before.now);
+    let known_sources: Vec<KnownSource> = before.engine.drain_known_sources(before.now);
     let mut after = line();
-    for standing in &standings {
-        after.engine.restore_standing(standing, after.now, after.now.after(Duration::from_secs(3_600)));
+    for known_source in &known_sources {
+        after.engine.restore_known_sources(known_source, after.now, after.now.after(Duration::from_secs(3_600)));
     }
     for mut wire in [before, after] {
         assert_eq!(

@@ -246,14 +246,14 @@ fn a_late_answer_and_a_drop_of_ours_turn_no_dead_line_into_a_guesser() {
 #[test]
 fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_ports_are_closed() {
     let mut before = office(9);
-    let standings = before.engine.drain_standing(before.now);
+    let known_sources = before.engine.drain_known_sources(before.now);
     let phones = Vec::from_iter((0..9).map(|place| phone("", place)).map(|RequestSpec { from, user, .. }| {
         Registered { system: (*PBX.ip()).into(), address: from.into(), account: Text::new(user.as_bytes()) }
     }));
     for (phones, expected) in [(&phones[..], Some(Scope::AroundPhones)), (&[], None)] {
         let mut wire = line();
         let until = wire.now.after(Duration::from_secs(7_200));
-        standings.iter().for_each(|standing| wire.engine.restore_standing(standing, wire.now, until));
+        known_sources.iter().for_each(|known_source| wire.engine.restore_known_sources(known_source, wire.now, until));
         wire.engine.restore_phones(phones, wire.now);
         if !phones.is_empty() {
             SCENES[0].1(&mut wire, 9);

@@ -120,9 +120,9 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
     }
     guess(&mut proxy, ATTACKER, PBX, 100);
     assert!(!is_blocked(&proxy), "phones work through it");
-    let standings = proxy.engine.drain_standing(proxy.now);
+    let known_sources = proxy.engine.drain_known_sources(proxy.now);
     assert_eq!(
-        Vec::from_iter(standings.iter().map(|pair| (pair.source, pair.accounts))),
+        Vec::from_iter(known_sources.iter().map(|pair| (pair.source, pair.accounts))),
         [(ATTACKER.into(), 6)]
     );
 
@@ -190,7 +190,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
 }
 
 #[test]
-fn a_forged_address_gives_no_proof_standing_decoy_hit_or_block() {
+fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
     let decoy = sip_at([198, 51, 100, 99]);
     for is_marked in [false, true] {
         let mut wire = wire_with(|policy| policy.decoys = vec![IpAddr::from(*decoy.ip()).into()]);
@@ -207,7 +207,7 @@ fn a_forged_address_gives_no_proof_standing_decoy_hit_or_block() {
         let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
         assert_eq!(blamed, Vec::from_iter(server));
         assert_eq!(wire.strikes(wire.now), []);
-        assert_eq!(wire.engine.drain_standing(wire.now), []);
+        assert_eq!(wire.engine.drain_known_sources(wire.now), []);
         assert!(wire.engine.drain_registered().is_empty());
 
         // The forgery does not exempt the address either.

@@ -291,7 +291,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
         Event::Attack(AttackEvent::Observed(attack)) => ObservationNumber::of_attack(attack),
         Event::Attack(AttackEvent::Noted(noted)) => ObservationNumber::of_text(&noted.user_agent.visible()),
         Event::Attack(AttackEvent::StrikesCounted(counted)) => ObservationNumber::of_strikes(counted),
-        Event::Attack(AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_)) => None,
+        Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => None,
         Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
         Event::Membership(_)
         | Event::Chapter(_)

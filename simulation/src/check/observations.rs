@@ -54,7 +54,7 @@ fn number_of(record: &SpoolRecord) -> Option<ObservationNumber> {
         AttackEvent::Observed(attack) => ObservationNumber::of_attack(&attack),
         AttackEvent::Noted(noted) => ObservationNumber::of_text(&noted.user_agent.visible()),
         AttackEvent::StrikesCounted(strikes) => ObservationNumber::of_strikes(&strikes),
-        AttackEvent::StandingSeen(_) | AttackEvent::PhonesSpared(_) => None,
+        AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
     }
 }
 

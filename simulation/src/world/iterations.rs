@@ -123,7 +123,7 @@ impl World {
             | Output::Cluster(_)
             | Output::Trust(_)
             | Output::StateHash { .. }
-            | Output::Standings { .. }
+            | Output::KnownSources { .. }
             | Output::Handover(_) => {}
         }
         Ok(())

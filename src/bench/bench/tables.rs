@@ -33,7 +33,7 @@ const PACE: Duration = Duration::from_micros(1);
 const TELLING: Duration = Duration::from_micros(2_200);
 /// Guesses kept per stranger, and per source with standing.
 const GUESSES: u32 = 30;
-const GUESSES_WITH_STANDING: u32 = 60;
+const GUESSES_FROM_KNOWN_SOURCE: u32 = 60;
 /// Accounts whose guesses are counted apart, and phones of an address when both their limits are
 /// reached.
 const ACCOUNTS: u32 = 9;
@@ -117,8 +117,8 @@ impl Crowd {
         (0..many(65_536)).for_each(|number| self.guess_and_be_blocked(number));
         self.pace = PACE;
         (0..many(65_536)).for_each(|number| self.succeed(number));
-        (0..many(4_096)).for_each(|number| self.guess_with_standing(number));
-        (0..many(8_192)).for_each(|number| self.ask_with_standing(number));
+        (0..many(4_096)).for_each(|number| self.guess_from_known_source(number));
+        (0..many(8_192)).for_each(|number| self.ask_from_known_source(number));
         (0..many(16_384)).for_each(|number| self.ask_as_a_guest(number));
         (0..many(8_192)).for_each(|number| self.call_and_be_answered(number));
         (0..many(32_768)).for_each(|number| self.walk_prefixes(number));
@@ -174,8 +174,8 @@ impl Crowd {
         }
     }
 
-    fn guess_with_standing(&mut self, number: u32) {
-        for guess in 0..GUESSES_WITH_STANDING {
+    fn guess_from_known_source(&mut self, number: u32) {
+        for guess in 0..GUESSES_FROM_KNOWN_SOURCE {
             let user = format!("guessed{number}x{}", guess % ACCOUNTS);
             let dialog = self.dialog(address(18, number), "REGISTER", &user);
             self.ask(&dialog, &credentials(&user, u64::from(guess)));
@@ -184,7 +184,7 @@ impl Crowd {
     }
 
     /// A source with standing asks for a user that does not exist.
-    fn ask_with_standing(&mut self, number: u32) {
+    fn ask_from_known_source(&mut self, number: u32) {
         let dialog = self.dialog(address(18, number), "REGISTER", "nobody");
         self.ask(&dialog, "");
         self.answer(&dialog, "404 Not Found", "");

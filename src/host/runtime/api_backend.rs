@@ -207,7 +207,7 @@ impl Reads for ApiBackend {
     fn projections(&self) -> BoxFuture<'_, Option<Vec<ProjectionView>>> {
         async move {
             let (ticket, progress) = self.host.state.expect_progress();
-            if self.host.inbox.offer(Input::Standings { ticket }).is_err() {
+            if self.host.inbox.offer(Input::KnownSources { ticket }).is_err() {
                 self.host.state.forget(ticket);
                 return None;
             }

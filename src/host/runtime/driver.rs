@@ -192,7 +192,7 @@ impl Driver {
             Output::StateHash { ticket, index, hash } => {
                 SharedState::deliver(&shared.hashes, ticket, (index, hash))
             }
-            Output::Standings { ticket, progress } => {
+            Output::KnownSources { ticket, progress } => {
                 SharedState::deliver(&shared.progress, ticket, progress)
             }
             Output::Handover(handover) => self.outlets.checkpoints.hand_back(handover),

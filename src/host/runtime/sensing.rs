@@ -14,4 +14,4 @@ pub(crate) mod process;
 pub(crate) mod relay;
 pub(crate) mod sensor;
 pub(crate) mod service;
-mod standing;
+mod known_sources;

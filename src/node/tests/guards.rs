@@ -2,7 +2,7 @@
 
 use log_format::event::{
     Credential, CredentialKind, HostEnrolled, HostRole, LEVEL, LevelRaised, OLDEST_LEVEL, SessionEnd,
-    SessionsEnded, SignedIn, Standing, StandingSeen, TOO_OLD,
+    SessionsEnded, SignedIn, KnownSource, KnownSourcesSeen, TOO_OLD,
 };
 use log_format::ids::{CredentialId, JoinTokenId, Level};
 
@@ -76,8 +76,8 @@ fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack()
     let mut cluster = Cluster::new([ONE, TWO, THREE]);
     let report = |last: u8| {
         let (source, system) = ([198, 51, 100, last].into(), [203, 0, 113, 18].into());
-        let pairs = vec![Standing { source, system, accounts: 2, shared_port: None, is_trunk: false }];
-        Input::Observe(Observation { fact: StandingSeen { pairs }.into(), ..attack("192.0.2.1") })
+        let pairs = vec![KnownSource { source, system, accounts: 2, shared_port: None, is_trunk: false }];
+        Input::Observe(Observation { fact: KnownSourcesSeen { pairs }.into(), ..attack("192.0.2.1") })
     };
     cluster.give(TWO, report(1));
     cluster.give(TWO, Input::Observe(attack("192.0.2.1")));
@@ -85,7 +85,7 @@ fn an_observation_above_the_level_of_the_log_is_dropped_and_holds_up_no_attack()
     assert!(cluster.verdict(THREE, "192.0.2.1").drops());
     cluster.give(TWO, report(2));
     cluster.pass(Duration::from_secs(1));
-    let pairs = cluster.node(THREE).model().standing().pairs(at(cluster.now).wall);
+    let pairs = cluster.node(THREE).model().known_sources().pairs(at(cluster.now).wall);
     assert_eq!(pairs.map(|pair| pair.source.to_string()).collect::<Vec<_>>(), ["198.51.100.2"]);
 }
 

@@ -184,7 +184,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
         let views = call.app.ports.reads.views();
         let protection = PartitionView::new(&views, &partition, now);
         harm::check(
-            harm::of_dropping_at(&networks, |address| protection.standing_of(address)),
+            harm::of_dropping_at(&networks, |address| protection.known_sources_of(address)),
             call.is_confirmed,
         )?;
     }

@@ -24,8 +24,8 @@ use log_format::event::{
     HostSwitched, JoinTokenIssued, JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent,
     MessagesQueued, NoteKind, NoteObserved, PhonesSpared, PortRange, ProtectionTested, ReleaseCause,
     RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange,
-    SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, Standing,
-    StandingRemoved, StandingSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
+    SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, KnownSource,
+    KnownSourceRemoved, KnownSourcesSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
 };
 use log_format::ids::{
     BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
@@ -69,7 +69,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     ];
     let to = Addressees::Mail(vec!["ana@example.net".to_owned()]);
     events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
-    events.extend(standing().map(|event| (String::new(), event)));
+    events.extend(known_source().map(|event| (String::new(), event)));
     events.extend(about_phones());
     events.extend(notes().skip(FIRST_NOTES));
     events
@@ -107,12 +107,12 @@ fn about_phones() -> [(String, Event); 7] {
     .map(|(case, event)| (case.to_owned(), event))
 }
 
-fn standing() -> [Event; 2] {
+fn known_source() -> [Event; 2] {
     let pairs = vec![
-        Standing { source: v4(7), system: v4(18), accounts: 8, shared_port: Some(5060), is_trunk: false },
-        Standing { source: v6(9), system: v6(18), accounts: 0, shared_port: None, is_trunk: true },
+        KnownSource { source: v4(7), system: v4(18), accounts: 8, shared_port: Some(5060), is_trunk: false },
+        KnownSource { source: v6(9), system: v6(18), accounts: 0, shared_port: None, is_trunk: true },
     ];
-    [StandingSeen { pairs }.into(), StandingRemoved { source: v4(7), by: administrator() }.into()]
+    [KnownSourcesSeen { pairs }.into(), KnownSourceRemoved { source: v4(7), by: administrator() }.into()]
 }
 
 fn access() -> Vec<(String, Event)> {

@@ -69,7 +69,7 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         | CommandBody::UnblockAddresses { .. } => rights.need(Privilege::SipBlock),
         CommandBody::ListNetworks { .. }
         | CommandBody::DelistNetworks { .. }
-        | CommandBody::RemoveStanding(_) => rights.need(Privilege::SipLists),
+        | CommandBody::RemoveKnownSource(_) => rights.need(Privilege::SipLists),
         CommandBody::ChangeSettings { .. }
         | CommandBody::ChooseGeoDatabase(_)
         | CommandBody::NameEndpoint(_)

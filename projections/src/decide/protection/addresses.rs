@@ -17,7 +17,7 @@ use super::aged::{Aged, Bound};
 use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
-use super::standing::{FIRST_ADDRESS, LAST_ADDRESS};
+use super::known_sources::{FIRST_ADDRESS, LAST_ADDRESS};
 use crate::block_table::{Block, BlockTable};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};

@@ -76,8 +76,8 @@ pub(in crate::decide) fn observe(
     match event {
         AttackEvent::Observed(observed) => report_attack(model, observed, observer, at),
         AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, observer, at),
-        AttackEvent::StandingSeen(seen) => vec![super::standing::seen(seen)],
-        AttackEvent::PhonesSpared(spared) => vec![super::standing::spared(&spared)],
+        AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
+        AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
             let (source, victim) = (canonical(noted.source), canonical(noted.victim));
             vec![NoteObserved { source, victim, ..noted }.into()]
@@ -151,7 +151,7 @@ fn count_strikes(
     let triggered: Vec<Event> = sums
         .into_iter()
         // The sum names no system, so its block would cut off the phones that work from the source.
-        .filter(|(source, _)| is_enforced && model.standing.of(*source, at).next().is_none())
+        .filter(|(source, _)| is_enforced && model.known_sources.of(*source, at).next().is_none())
         .filter_map(|(source, added)| {
             let tally = model.strikes.tally(source, at).and(added);
             let evidence = tally.triggers(limit)?;

@@ -104,7 +104,7 @@ impl Endpoints {
             }
             SettingsEvent::Changed(_)
             | SettingsEvent::GeoDatabaseChosen(_)
-            | SettingsEvent::StandingRemoved(_)
+            | SettingsEvent::KnownSourceRemoved(_)
             | SettingsEvent::UrlSealed(_) => {}
         }
     }

@@ -15,7 +15,7 @@ pub(super) mod release;
 pub(super) mod sealed_urls;
 mod seen;
 pub(super) mod settings;
-pub(super) mod standing;
+pub(super) mod known_sources;
 pub(super) mod strikes;
 pub(super) mod unblocks;
 
@@ -36,8 +36,8 @@ pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,
     MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,
 };
-pub use self::standing::{
-    MAX_PARTNERS, MAX_SPARED, MAX_STANDING_PAIRS, MAX_STANDING_REMOVALS, PARTNER_LASTS, PairStanding,
-    REMOVAL_LASTS, StandingRemoval, Standings,
+pub use self::known_sources::{
+    MAX_PARTNERS, MAX_SPARED, MAX_KNOWN_SOURCE_PAIRS, MAX_KNOWN_SOURCE_REMOVALS, PARTNER_LASTS, KnownSourceState,
+    REMOVAL_LASTS, KnownSourceRemoval, KnownSources,
 };
 pub use self::strikes::{MAX_STRIKING_SOURCES, STRIKE_WINDOW};

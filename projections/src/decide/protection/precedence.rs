@@ -92,7 +92,7 @@ pub struct Held {
     /// Whether its country is blocked. This is not in the log either.
     pub border: Border,
     /// Whether the log knows it as a source of working phones, a trunk or a business partner.
-    pub has_standing: bool,
+    pub is_known_source: bool,
     /// Whether the answering host knows it as one. The host remembers a source for a day after its
     /// standing has ended.
     pub is_known_here: bool,
@@ -106,7 +106,7 @@ pub fn names_one_address(network: &IpNet) -> bool {
 impl Held {
     /// Whether a denied network holds the address and spares it.
     pub fn is_spared_by_denial(&self) -> bool {
-        self.has_standing && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
+        self.is_known_source && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
     }
 }
 
@@ -328,7 +328,7 @@ mod tests {
             (Held { denied: Some((address, None)), ..Held::default() }, false),
         ] {
             assert!(drops(verdict(&listed)), "a stranger passes: {listed:?}");
-            let known = ruling(&Held { has_standing: true, is_known_here: true, ..listed });
+            let known = ruling(&Held { is_known_source: true, is_known_here: true, ..listed });
             assert_eq!(drops(known.verdict), !is_spared, "{listed:?}");
             assert_eq!(known.passed.iter().any(|(_, why)| *why == Passed::Spared), is_spared);
         }

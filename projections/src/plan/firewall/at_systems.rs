@@ -52,7 +52,7 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
         };
         let mut allowances = model.addresses.allowed.covering(source, now);
         let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
-        let phones = if at.port.is_some() { Some(&[][..]) } else { model.standing.spared(source, at.system) };
+        let phones = if at.port.is_some() { Some(&[][..]) } else { model.known_sources.spared(source, at.system) };
         if let Some(phones) = phones.filter(|_| !is_allowed) {
             let until = planned.get(&at).map_or(block.until, |held| held.until.max(block.until));
             planned.insert(at, Sparing { until, phones: phones.to_vec() });
@@ -66,6 +66,6 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
 pub(super) fn is_overruled(attack: &AttackObserved, model: &Model, now: Timestamp) -> bool {
     Sanction::SoftBlock <= attack.sanction
         && !attack.scope.is_at_system()
-        && model.standing.within(network_of(attack.source, Scope::AroundPhones), now).next().is_some()
+        && model.known_sources.within(network_of(attack.source, Scope::AroundPhones), now).next().is_some()
         && !model.verdict(attack.source, now).drops()
 }

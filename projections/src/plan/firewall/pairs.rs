@@ -55,10 +55,10 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
 fn systems_that_do_not_know(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
     let compute = &model.compute;
     let Some(attacker) = compute.sender_of(source) else { return Vec::new() };
-    let systems: Vec<IpAddr> = model.standing.of(source, now).map(|pair| pair.system).collect();
+    let systems: Vec<IpAddr> = model.known_sources.of(source, now).map(|pair| pair.system).collect();
     // That an address is a partner of the attacker does not count: it only has to answer a request.
     let is_client = |address| {
-        model.standing.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
+        model.known_sources.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
     };
     let others = compute.servers().filter(|vps| vps.place.host == host);
     let others = others.filter(|vps| vps.profile.partition != attacker.profile.partition);

@@ -117,9 +117,9 @@ pub fn keeping(kind: Kind) -> Keeping {
         Kind::AttackObserved
         | Kind::StrikesCounted
         | Kind::NoteObserved
-        | Kind::StandingSeen
+        | Kind::KnownSourcesSeen
         | Kind::PhonesSpared
-        | Kind::StandingRemoved
+        | Kind::KnownSourceRemoved
         | Kind::AttackRolledUp => Keeping::Not("attack data must not outlast its erasure"),
         Kind::AddressBlocked
         | Kind::AddressReleased

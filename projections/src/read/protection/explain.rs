@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 use super::attacks::{AttackFilter, AttackOrder, AttackRow, Dimension};
 use super::denylist::{AllowedRow, DenylistRow};
 use super::notes::NoteRow;
-use super::standing::StandingRow;
+use super::known_sources::KnownSourceRow;
 use crate::address::canonical;
 use crate::decide::precedence::{self, Border, Held, HeldBlock, Passed, Ruling};
 use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
@@ -84,7 +84,7 @@ pub struct Explanation<'a> {
     /// The named telephone system that has the address.
     pub system: Option<&'a Endpoint>,
     /// The removal of its standing, then its standing at each telephone system.
-    pub standing: Vec<StandingRow<'a>>,
+    pub known_sources: Vec<KnownSourceRow<'a>>,
     pub(in crate::read) views: &'a ReadModels,
 }
 
@@ -147,7 +147,7 @@ impl ReadModels {
             notes: notes.into_iter().take(MAX_SHOWN).collect(),
             server: self.compute.sender_of(address),
             system: self.endpoints.of(address),
-            standing: self.standing_of(address, now).collect(),
+            known_sources: self.known_sources_of(address, now).collect(),
             views: self,
         }
     }
@@ -173,7 +173,7 @@ impl ReadModels {
     /// The phones that a block around phones lets through. `None` for any other block, and for one
     /// that drops nothing because its list is gone.
     pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
-        self.standing.spared(row.address, row.system().filter(|_| row.scope == Scope::AroundPhones)?)
+        self.known_sources.spared(row.address, row.system().filter(|_| row.scope == Scope::AroundPhones)?)
     }
 
     /// Whether a block of a phone's address drops that phone, at the systems where it holds.

@@ -16,5 +16,5 @@ mod published;
 pub(super) mod search;
 pub(super) mod sentence;
 pub(super) mod settings;
-pub(super) mod standing;
+pub(super) mod known_sources;
 pub(super) mod summary;

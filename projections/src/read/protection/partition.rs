@@ -14,7 +14,7 @@ use super::explain::LocalFacts;
 use super::sentence::describe_attack;
 use crate::address::{canonical, shown};
 use crate::decide::precedence::{names_one_address, verdict};
-use crate::decide::{PairStanding, PartitionLists, Systems, Verdict};
+use crate::decide::{KnownSourceState, PartitionLists, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
@@ -249,15 +249,15 @@ impl<'a> PartitionView<'a> {
     }
 
     /// What an address has at the partition's systems.
-    pub fn standing_of(&self, address: IpAddr) -> Vec<PairStanding> {
-        let pairs = self.views.standing.of(address, self.now);
+    pub fn known_sources_of(&self, address: IpAddr) -> Vec<KnownSourceState> {
+        let pairs = self.views.known_sources.of(address, self.now);
         pairs.filter(|pair| self.systems().had(pair.system, pair.seen_at)).collect()
     }
 
     /// The addresses from which phones or a trunk of the partition have worked.
     pub fn offices(&self) -> BTreeSet<IpAddr> {
         let pairs =
-            self.views.standing.pairs(self.now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
+            self.views.known_sources.pairs(self.now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
         pairs.map(|pair| pair.source).collect()
     }
 
@@ -325,7 +325,7 @@ impl<'a> PartitionView<'a> {
             if entry.list == AddressList::Allow {
                 return Outcome::Allowed(network);
             }
-            if names_one_address(&network) || self.standing_of(address).is_empty() {
+            if names_one_address(&network) || self.known_sources_of(address).is_empty() {
                 return Outcome::Denied(network);
             }
         }

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::denylist::{AttackReason, DenylistRow, Reason};
 use super::explain::{Explanation, PanicOpened};
-use super::standing::StandingRow;
+use super::known_sources::KnownSourceRow;
 use crate::address::NeverBlocked;
 use crate::decide::precedence::{Border, Passed, Step};
 use crate::decide::{Exclusion, SYSTEM, Verdict};
@@ -48,7 +48,7 @@ impl Explanation<'_> {
             text.push_str(" Other senders seem to forge packets with this address.");
         }
         text.extend(self.owner());
-        text.extend(self.standing_in_words());
+        text.extend(self.known_source_text());
         text
     }
 
@@ -68,12 +68,12 @@ impl Explanation<'_> {
             .or_else(|| Some(format!(" It belongs to the telephone system {}.", quoted(&self.system?.name))))
     }
 
-    fn standing_in_words(&self) -> Vec<String> {
+    fn known_source_text(&self) -> Vec<String> {
         let (mut sentences, mut pairs) = (Vec::new(), Vec::new());
-        for row in &self.standing {
+        for row in &self.known_sources {
             match row {
-                StandingRow::Pair(pair) => pairs.push((pair.system, row)),
-                StandingRow::Removal(removal) => sentences.push(format!(
+                KnownSourceRow::Pair(pair) => pairs.push((pair.system, row)),
+                KnownSourceRow::Removal(removal) => sentences.push(format!(
                     " As a known source, it was {}; it cannot become a business partner until {}.",
                     row.why(),
                     moment(removal.until)

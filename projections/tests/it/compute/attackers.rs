@@ -59,8 +59,8 @@ impl Cluster {
 fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
     let mut cluster = Cluster::new().with_customers();
     let (source, system) = (cluster.address_of("hacked"), cluster.address_of("carrier"));
-    let pairs = vec![Standing { source, system, accounts: 1, shared_port: None, is_trunk: false }];
-    cluster.world.observe(1, CommandBody::Observe(AttackEvent::StandingSeen(StandingSeen { pairs })));
+    let pairs = vec![KnownSource { source, system, accounts: 1, shared_port: None, is_trunk: false }];
+    cluster.world.observe(1, CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })));
     cluster.guess_at_server("victim");
     assert_eq!(cluster.closed_servers(THIS), ["other", "pbx", "victim"]);
     assert_eq!(cluster.closed_servers(TWO), ["victim"]);

@@ -42,12 +42,12 @@ impl Reader {
         &mut self,
         system: IpAddr,
         address: IpAddr,
-        has_standing: impl Fn() -> bool,
+        is_known_source: impl Fn() -> bool,
     ) -> Option<&mut Peer> {
         let peers = &mut self.systems.get_mut(&system)?.activity.peers;
         if !peers.contains_key(&address) {
             let is_roomy = peers.len() < MAX_UNKNOWN_SOURCES && self.peers < MAX_UNKNOWN_SOURCES_IN_ALL;
-            if !(is_roomy || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && has_standing())) {
+            if !(is_roomy || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && is_known_source())) {
                 return None;
             }
             self.peers += 1;
@@ -56,9 +56,9 @@ impl Reader {
     }
 
     /// Notes the sender of a request, unless its address has had a response.
-    pub(super) fn note_requester(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: impl Fn() -> bool) {
+    pub(super) fn note_requester(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: impl Fn() -> bool) {
         if let Some(Peer { requesters, has_response: false }) =
-            self.peer(transit.to.ip(), transit.from.ip(), has_standing)
+            self.peer(transit.to.ip(), transit.from.ip(), is_known_source)
             && requesters.len() < MAX_REQUESTERS
         {
             let user = transit.message.from().map(|from| from.user()).unwrap_or_default();
@@ -74,7 +74,7 @@ impl Reader {
         &mut self,
         transit: &MessageInTransit<'_, '_>,
         (request, status): (&Request, u16),
-        has_standing: impl Fn() -> bool,
+        is_known_source: impl Fn() -> bool,
     ) {
         let message = transit.message;
         let is_refusal = match status {
@@ -82,7 +82,7 @@ impl Reader {
             _ => 400 <= status && status != 423,
         };
         if is_refusal {
-            self.note_indicator(transit.from.ip(), has_standing(), || {
+            self.note_indicator(transit.from.ip(), is_known_source(), || {
                 let (id, record) = (ids::transaction(message), ids::record(message.to()?.parts()));
                 Some(Indicator::NotRegistered { id, record, source: request.source.ip(), status })
             });
@@ -90,12 +90,12 @@ impl Reader {
     }
 
     /// The system has responded to an INVITE that opens a call.
-    pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, has_standing: bool) {
+    pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: bool) {
         let (message, system) = (transit.message, transit.from.ip());
         let lacks_callee = Response::of(status) == Response::NoCallee;
         let is_to_other_number =
             lacks_callee && message.to().is_some_and(|to| self.numbers.is_other(system, to.user()));
-        self.note_indicator(system, has_standing, || {
+        self.note_indicator(system, is_known_source, || {
             let (from, to) = (message.from()?, message.to()?.parts());
             Some(Indicator::Called(Attempt {
                 id: ids::transaction(message),
@@ -106,15 +106,15 @@ impl Reader {
                 callee: ids::user(to.user),
                 record: ids::record(to),
                 status,
-                has_standing,
+                is_known_source,
                 is_to_other_number,
             }))
         });
     }
 
     /// An INVITE with credentials opens a call to a system.
-    pub(super) fn note_credentials(&mut self, transit: &MessageInTransit<'_, '_>, has_standing: bool) {
-        self.note_indicator(transit.to.ip(), has_standing, || {
+    pub(super) fn note_credentials(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: bool) {
+        self.note_indicator(transit.to.ip(), is_known_source, || {
             Some(Indicator::Authenticates {
                 call: ids::call(transit.message),
                 cseq: transit.message.cseq()?.number,
@@ -177,8 +177,8 @@ impl Reader {
     }
 
     /// A system has closed or reset a connection.
-    pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, has_standing: bool) {
-        self.note_indicator(system.ip(), has_standing, || Some(Indicator::Closed { peer, port: system.port() }));
+    pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
+        self.note_indicator(system.ip(), is_known_source, || Some(Indicator::Closed { peer, port: system.port() }));
     }
 
     /// A system has sent a segment of a connection.

@@ -15,7 +15,7 @@ impl EngineHost {
         let views = self.host.views();
         let servers = Vec::from_iter(servers.iter().filter_map(|reach| views.compute.vps(reach.vps)));
         let sip_ports = [views.settings.current().sip_ports.as_slice(), &self.own_sip_ports].concat();
-        inbound(&servers, sip_ports, views.standing.pairs(now), |addresses| self.seen_phones(addresses, now))
+        inbound(&servers, sip_ports, views.known_sources.pairs(now), |addresses| self.seen_phones(addresses, now))
     }
 
     fn seen_phones(&self, server: &[IpAddr], now: Timestamp) -> SeenPhones {

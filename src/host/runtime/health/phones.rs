@@ -108,7 +108,7 @@ impl<'a> Blocks<'a> {
     fn passage(self, about: &About, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
         let open = self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)).filter(|_| blocked == 0);
         let pairs = open.into_iter().flat_map(|open| {
-            self.views.standing.pairs(self.now).filter(|pair| {
+            self.views.known_sources.pairs(self.now).filter(|pair| {
                 0 < pair.accounts
                     && system.contains(&pair.system)
                     && open.alert.since.since(pair.seen_at) < DAY

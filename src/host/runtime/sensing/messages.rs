@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use log_format::event::Standing;
+use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 use sensors::service::Activity;
 use sensors::signalling::Signals;
@@ -11,7 +11,7 @@ use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
 use super::guest_reports::GuestReport;
-use super::standing::News;
+use super::known_sources::News;
 use crate::runtime::firewall::enforced::BlockUpdate;
 
 /// What a sensor starts with.
@@ -23,7 +23,8 @@ pub(super) struct Settings {
     /// The host's wall clock.
     pub(super) now: Timestamp,
     /// The phones and trunks that are known to work.
-    pub(super) standing: News,
+    #[serde(rename = "standing")]
+    pub(super) known_sources: News,
     /// What reports of telephone systems must carry.
     pub(super) key: Option<Vec<u8>>,
     /// The name of a capture file, for errors, or of the bridge to watch.
@@ -35,7 +36,8 @@ pub(super) struct Settings {
 pub(super) enum Order {
     Policy(Box<Policy>),
     Blocks(BlockUpdate),
-    Standing(News),
+    #[serde(rename = "Standing")]
+    KnownSource(News),
     GuestReport(GuestReport),
 }
 
@@ -46,7 +48,8 @@ pub(super) enum Report {
     Capturing(i32),
     Found(Box<Finding>),
     Strikes(Vec<Rejection>),
-    Standing(Vec<Standing>),
+    #[serde(rename = "Standing")]
+    KnownSource(Vec<KnownSource>),
     Registered(Vec<IpAddr>),
     Counts(Counts),
     /// Sent even when empty, which shows that the sensor watches.

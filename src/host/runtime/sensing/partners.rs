@@ -44,7 +44,7 @@ impl Partners {
     /// Reads the log's standings if that is due, and exempts their sources from feeds and country
     /// blocks. That includes the phones of other hosts' servers, which may come here at any time.
     pub(crate) fn look(&mut self, views: &ReadModels, orders: &FirewallHandle, now: Now) {
-        self.removed = views.standing.removals(now.wall).map(|removal| removal.source).collect();
+        self.removed = views.known_sources.removals(now.wall).map(|removal| removal.source).collect();
         if now.monotonic < self.next_look {
             return;
         }
@@ -56,7 +56,7 @@ impl Partners {
         let welcomed_upto = self.welcomed_upto;
         let mut known = BTreeSet::new();
         let mut welcome = Vec::new();
-        for pair in views.standing.pairs(now.wall) {
+        for pair in views.known_sources.pairs(now.wall) {
             if pair.is_partner {
                 known.insert((pair.system, pair.source));
             }

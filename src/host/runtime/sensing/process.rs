@@ -91,7 +91,7 @@ impl Sensor {
             .spawn(move || take(from_host, &queue, &flag))?;
         let watched = Watched::of(&settings.policy);
         let mut engine = Engine::new(settings.policy, settings.secret);
-        settings.standing.apply(&mut engine, settings.now);
+        settings.known_sources.apply(&mut engine, settings.now);
         Ok(Self {
             watched,
             is_playback: false,
@@ -152,7 +152,7 @@ impl Sensor {
             match order {
                 Order::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
                 Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
-                Order::Standing(news) => news.apply(&mut self.engine, self.clocks.now().wall),
+                Order::KnownSource(news) => news.apply(&mut self.engine, self.clocks.now().wall),
                 Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
                 Order::Policy(policy) => {
                     self.watched = Watched::of(&policy);
@@ -200,9 +200,9 @@ impl Sensor {
         if !strikes.is_empty() {
             self.host.send(&Report::Strikes(strikes))?;
         }
-        let standings = self.engine.drain_standing(now);
-        if !standings.is_empty() {
-            self.host.send(&Report::Standing(standings))?;
+        let known_sources = self.engine.drain_known_sources(now);
+        if !known_sources.is_empty() {
+            self.host.send(&Report::KnownSource(known_sources))?;
         }
         if !registered.is_empty() {
             self.host.send(&Report::Registered(registered))?;

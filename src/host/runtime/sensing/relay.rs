@@ -15,7 +15,7 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
 use config::{Config, SensorConfig};
-use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, StandingSeen, StrikesCounted};
+use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, KnownSourcesSeen, StrikesCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
 use projections::decide::{Closed, Pair};
@@ -26,7 +26,7 @@ use super::bridges::{self, BridgeSensor};
 use super::guest_reports::GuestReport;
 use super::messages::{Counts, Order, Report, Settings};
 use super::sensor::SensorState;
-use super::standing::{Exchange, News, Reader};
+use super::known_sources::{Exchange, News, Reader};
 use crate::runtime::firewall::commands::{FirewallHandle, ProvisionalAtSystem};
 use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
@@ -226,7 +226,7 @@ impl Relay {
         let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
         let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
         let mut news = || {
-            let mut news = reader.read(&host.views().standing, host.clocks.now().wall);
+            let mut news = reader.read(&host.views().known_sources, host.clocks.now().wall);
             news.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
             lock(&together.exchange).hear(sensor, &mut news);
             news
@@ -238,7 +238,7 @@ impl Relay {
             policy: own(policy),
             secret,
             now,
-            standing: news(),
+            known_sources: news(),
             key: self.key.clone(),
             file: self.file.clone(),
         };
@@ -297,10 +297,10 @@ impl Relay {
                     self.observe(Observation { observed_at: now, fact });
                 }
             }
-            Report::Standing(standings) => {
-                lock(&self.together.exchange).tell(self.number, &standings, now);
-                for pairs in standings.chunks(StandingSeen::MAX_PAIRS) {
-                    let fact = AttackEvent::StandingSeen(StandingSeen { pairs: pairs.to_vec() });
+            Report::KnownSource(known_sources) => {
+                lock(&self.together.exchange).tell(self.number, &known_sources, now);
+                for pairs in known_sources.chunks(KnownSourcesSeen::MAX_PAIRS) {
+                    let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs: pairs.to_vec() });
                     self.observe(Observation { observed_at: now, fact });
                 }
             }
@@ -437,7 +437,7 @@ fn inform(
             lock(orders).send(&Order::Blocks(update))?;
         }
         if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
-            lock(orders).send(&Order::Standing(news))?;
+            lock(orders).send(&Order::KnownSource(news))?;
         }
         if let Some(policy) = policy() {
             lock(orders).send(&Order::Policy(Box::new(policy)))?;

@@ -86,7 +86,7 @@ impl BackgroundTask for SensorPolicy {
             let now = self.host.clocks.now();
             let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_EVERY.as_secs());
             if self.passes.1 != age {
-                let rules = projections::plan::partitions::rules(views.owners(), &views.standing, now.wall);
+                let rules = projections::plan::partitions::rules(views.owners(), &views.known_sources, now.wall);
                 self.passes = (passes_of(rules), age);
             }
             views.settings.current().clone()

@@ -29,24 +29,24 @@ pub(super) fn narrowed(
     if model.compute.sender_of(address).is_some() {
         return Some((offence, None));
     }
-    let standing = |scope| model.standing.within(network_of(address, scope), at);
-    let has_standing = |scope| standing(scope).next().is_some();
+    let known_source = |scope| model.known_sources.within(network_of(address, scope), at);
+    let is_known_source = |scope| known_source(scope).next().is_some();
     let (site, site_scope) = (PhonesSpared::source_of(address), Scope::Prefix(SITE_PREFIX));
     let (source, scope) = match offence.scope {
         Scope::PortAtSystem(_) | Scope::AroundPhones => (offence.source, offence.scope),
-        scope if !has_standing(scope) => (offence.source, scope),
-        Scope::Prefix(_) if !has_standing(site_scope) => (site, site_scope),
+        scope if !is_known_source(scope) => (offence.source, scope),
+        Scope::Prefix(_) if !is_known_source(site_scope) => (site, site_scope),
         Scope::AddressPort(port) => (address, Scope::PortAtSystem(port)),
         Scope::Address | Scope::Prefix(_) => (site, Scope::AroundPhones),
     };
-    let has_list = model.standing.spared_at(site, victim).is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
+    let has_list = model.known_sources.spared_at(site, victim).is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
     if scope != Scope::AroundPhones || has_list {
         return Some((Offence { source, scope, ..offence }, None));
     }
     // An empty list must not replace that of a block in force.
     let mut held = model.addresses.blocks.at_systems(address, at);
     let may_have_phones = offence.scope == scope
-        || standing(scope).any(|pair| pair.system == victim)
+        || known_source(scope).any(|pair| pair.system == victim)
         || held.any(|held| (held.scope, held.system) == (scope, Some(victim)));
     let nobody = PhonesSpared { source, system: victim, phones: Vec::new() };
     (!may_have_phones).then_some((Offence { source, scope, ..offence }, Some(nobody)))

@@ -2,25 +2,25 @@
 
 use std::net::IpAddr;
 
-use log_format::event::Standing;
+use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
 use super::sentence::who;
-use crate::decide::{PairStanding, StandingRemoval};
+use crate::decide::{KnownSourceState, KnownSourceRemoval};
 use crate::read::{Found, Page, ReadModels, TextFilter};
 
 /// A row of the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StandingRow<'a> {
+pub enum KnownSourceRow<'a> {
     /// A source has standing at a telephone system.
-    Pair(PairStanding),
+    Pair(KnownSourceState),
     /// An administrator removed a source's standing.
-    Removal(&'a StandingRemoval),
+    Removal(&'a KnownSourceRemoval),
 }
 
 /// The reason for a row. A pair can have several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StandingKind {
+pub enum KnownSourceKind {
     /// Accounts work from the source.
     Accounts,
     /// The source is a trunk.
@@ -33,36 +33,36 @@ pub enum StandingKind {
 
 /// A query of the list.
 #[derive(Debug, Clone, Copy)]
-pub struct StandingQuery<'a> {
+pub struct KnownSourceQuery<'a> {
     /// Part of the source, the system, or the system's name or customer.
     pub text: Option<&'a TextFilter>,
     /// Only rows with this reason.
-    pub kind: Option<StandingKind>,
+    pub kind: Option<KnownSourceKind>,
     /// The page.
     pub page: Page,
 }
 
 impl ReadModels {
     /// A page of the list at `now`, in order of source and system; a source's removal comes first.
-    pub fn find_standing(&self, query: StandingQuery<'_>, now: Timestamp) -> Found<StandingRow<'_>> {
-        let StandingQuery { text, kind, page } = query;
-        let removals = self.standing.removals(now).map(StandingRow::Removal);
-        let mut rows: Vec<StandingRow<'_>> = removals
-            .chain(self.standing.pairs(now).map(StandingRow::Pair))
+    pub fn find_known_sources(&self, query: KnownSourceQuery<'_>, now: Timestamp) -> Found<KnownSourceRow<'_>> {
+        let KnownSourceQuery { text, kind, page } = query;
+        let removals = self.known_sources.removals(now).map(KnownSourceRow::Removal);
+        let mut rows: Vec<KnownSourceRow<'_>> = removals
+            .chain(self.known_sources.pairs(now).map(KnownSourceRow::Pair))
             .filter(|row| kind.is_none_or(|kind| row.is(kind)))
-            .filter(|row| text.is_none_or(|text| self.standing_fits(row, text)))
+            .filter(|row| text.is_none_or(|text| self.known_source_fits(row, text)))
             .collect();
-        rows.sort_by_key(StandingRow::source);
+        rows.sort_by_key(KnownSourceRow::source);
         Found { total: rows.len(), items: rows.into_iter().skip(page.skip).take(page.take).collect() }
     }
 
     /// The rows of one source at `now`.
-    pub fn standing_of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = StandingRow<'_>> {
-        let removal = self.standing.removal(source, now).map(StandingRow::Removal);
-        removal.into_iter().chain(self.standing.of(source, now).map(StandingRow::Pair))
+    pub fn known_sources_of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = KnownSourceRow<'_>> {
+        let removal = self.known_sources.removal(source, now).map(KnownSourceRow::Removal);
+        removal.into_iter().chain(self.known_sources.of(source, now).map(KnownSourceRow::Pair))
     }
 
-    fn standing_fits(&self, row: &StandingRow<'_>, text: &TextFilter) -> bool {
+    fn known_source_fits(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
         let system_fits = |system| {
             let named = self.endpoints.of(system);
             text.matches_address(system)
@@ -70,11 +70,11 @@ impl ReadModels {
                     .is_some_and(|named| text.matches_text(&named.name) || text.matches_text(&named.customer))
         };
         text.matches_address(row.source())
-            || matches!(row, StandingRow::Pair(pair) if system_fits(pair.system))
+            || matches!(row, KnownSourceRow::Pair(pair) if system_fits(pair.system))
     }
 }
 
-impl StandingRow<'_> {
+impl KnownSourceRow<'_> {
     /// The source.
     pub const fn source(&self) -> IpAddr {
         match self {
@@ -85,7 +85,7 @@ impl StandingRow<'_> {
 
     /// Why the row is in the list, such as `3 accounts work from it`.
     pub fn why(&self) -> String {
-        let PairStanding { accounts, shared_port, is_trunk, is_partner, .. } = match self {
+        let KnownSourceState { accounts, shared_port, is_trunk, is_partner, .. } = match self {
             Self::Pair(pair) => *pair,
             Self::Removal(removal) => return format!("removed by {}", who(&removal.by)),
         };
@@ -94,7 +94,7 @@ impl StandingRow<'_> {
             match accounts {
                 0 => None,
                 1 => Some("1 account works from it".to_owned()),
-                Standing::MAX_ACCOUNTS.. => Some(format!("{accounts} or more accounts work from it{port}")),
+                KnownSource::MAX_ACCOUNTS.. => Some(format!("{accounts} or more accounts work from it{port}")),
                 _ => Some(format!("{accounts} accounts work from it{port}")),
             },
             is_trunk.then(|| "a trunk whose calls the system answers".to_owned()),
@@ -105,12 +105,12 @@ impl StandingRow<'_> {
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     }
 
-    const fn is(&self, kind: StandingKind) -> bool {
+    const fn is(&self, kind: KnownSourceKind) -> bool {
         match kind {
-            StandingKind::Accounts => matches!(self, Self::Pair(PairStanding { accounts: 1.., .. })),
-            StandingKind::Trunk => matches!(self, Self::Pair(PairStanding { is_trunk: true, .. })),
-            StandingKind::Partner => matches!(self, Self::Pair(PairStanding { is_partner: true, .. })),
-            StandingKind::Removed => matches!(self, Self::Removal(_)),
+            KnownSourceKind::Accounts => matches!(self, Self::Pair(KnownSourceState { accounts: 1.., .. })),
+            KnownSourceKind::Trunk => matches!(self, Self::Pair(KnownSourceState { is_trunk: true, .. })),
+            KnownSourceKind::Partner => matches!(self, Self::Pair(KnownSourceState { is_partner: true, .. })),
+            KnownSourceKind::Removed => matches!(self, Self::Removal(_)),
         }
     }
 }

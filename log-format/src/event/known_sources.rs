@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 
 use super::{Actor, Fields};
 
-/// The standing of sources, as one sensor sees it; at most [`StandingSeen::MAX_PAIRS`] pairs.
+/// The standing of sources, as one sensor sees it; at most [`KnownSourcesSeen::MAX_PAIRS`] pairs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingSeen {
+pub struct KnownSourcesSeen {
     /// Each replaces the last report of its source and system.
-    pub pairs: Vec<Standing>,
+    pub pairs: Vec<KnownSource>,
 }
 
-impl StandingSeen {
+impl KnownSourcesSeen {
     /// Maximum pairs of one event: keeps the payload far below the codec's limit.
     pub const MAX_PAIRS: usize = 512;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        for Standing { source, system, accounts, shared_port, is_trunk } in &self.pairs {
+        for KnownSource { source, system, accounts, shared_port, is_trunk } in &self.pairs {
             let port = shared_port.map(|port| format!("/port:{port}")).unwrap_or_default();
             let trunk = if *is_trunk { "/trunk" } else { "" };
             out.word("pairs", format_args!("{source}/{system}/{accounts}{port}{trunk}"));
@@ -29,7 +29,7 @@ impl StandingSeen {
 
 /// What one source has at one telephone system. Without accounts and trunk, it has no standing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Standing {
+pub struct KnownSource {
     /// The address of the phones, the proxy or the trunk.
     pub source: IpAddr,
     /// The telephone system.
@@ -42,7 +42,7 @@ pub struct Standing {
     pub is_trunk: bool,
 }
 
-impl Standing {
+impl KnownSource {
     /// The highest count of accounts: it means this many or more.
     pub const MAX_ACCOUNTS: u8 = 8;
     /// How long a report counts. Sensors repeat it every 12 hours, so one repeat may be lost.
@@ -118,14 +118,14 @@ const INTERFACE_BITS: u128 = u64::MAX as u128;
 
 /// An administrator removed an address's standing at all telephone systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingRemoved {
+pub struct KnownSourceRemoved {
     /// The address, canonical (no IPv4-mapped IPv6).
     pub source: IpAddr,
     /// Who removed it.
     pub by: Actor,
 }
 
-impl StandingRemoved {
+impl KnownSourceRemoved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { source, by } = self;
         out.word("source", source);

@@ -1,17 +1,17 @@
 //! The standing of sources at telephone systems.
 
 use api_types::protection::Standing;
-use projections::decide::{Endpoints, PairStanding, StandingRemoval};
-use projections::read::StandingRow;
+use projections::decide::{Endpoints, KnownSourceState, KnownSourceRemoval};
+use projections::read::KnownSourceRow;
 
 use super::block::actor_name;
 use super::endpoint::Named;
 
-pub(crate) fn standing(row: &StandingRow<'_>, endpoints: &Endpoints) -> Standing {
+pub(crate) fn known_sources(row: &KnownSourceRow<'_>, endpoints: &Endpoints) -> Standing {
     let common = Standing { source: row.source().to_string(), why: row.why(), ..Standing::default() };
     match row {
-        StandingRow::Pair(pair) => {
-            let PairStanding { system, accounts, shared_port, is_trunk, is_partner, seen_at, .. } = *pair;
+        KnownSourceRow::Pair(pair) => {
+            let KnownSourceState { system, accounts, shared_port, is_trunk, is_partner, seen_at, .. } = *pair;
             let Named { name, customer } = Named::new(endpoints.of(system));
             Standing {
                 system: Some(system.to_string()),
@@ -26,7 +26,7 @@ pub(crate) fn standing(row: &StandingRow<'_>, endpoints: &Endpoints) -> Standing
                 ..common
             }
         }
-        StandingRow::Removal(StandingRemoval { source: _, at, until, by }) => Standing {
+        KnownSourceRow::Removal(KnownSourceRemoval { source: _, at, until, by }) => Standing {
             removed_by: Some(actor_name(by)),
             since: (*at).into(),
             until: (*until).into(),

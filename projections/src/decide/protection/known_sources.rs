@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AttackEvent, ChapterEvent, Event, NoteKind, PhonesSpared, SettingsEvent, Standing,
-    StandingRemoved, StandingSeen,
+    Actor, AttackEvent, ChapterEvent, Event, NoteKind, PhonesSpared, SettingsEvent, KnownSource,
+    KnownSourceRemoved, KnownSourcesSeen,
 };
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
@@ -23,11 +23,11 @@ use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// Maximum pairs with accounts or a trunk, in some ten megabytes. The oldest report makes room.
-pub const MAX_STANDING_PAIRS: usize = 65_536;
+pub const MAX_KNOWN_SOURCE_PAIRS: usize = 65_536;
 /// Maximum pairs of a business partner and a system; a cluster has some dozens.
 pub const MAX_PARTNERS: usize = 4_096;
 /// Maximum removals in force: enough to remove every partner.
-pub const MAX_STANDING_REMOVALS: usize = MAX_PARTNERS;
+pub const MAX_KNOWN_SOURCE_REMOVALS: usize = MAX_PARTNERS;
 /// Maximum phones in all lists of spared ones, and maximum lists. The oldest list makes room, and
 /// its block then drops nothing.
 pub const MAX_SPARED: usize = 65_536;
@@ -46,19 +46,20 @@ type Pair = (IpAddr, IpAddr);
 
 /// The standing of all sources, folded from the log.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Standings {
+#[serde(rename = "Standings")]
+pub struct KnownSources {
     phones: Reports<Phones>,
     partners: Reports<()>,
     spared: Reports<Vec<SocketAddr>>,
     /// Derived from `spared`: the phones of all lists.
     spared_count: usize,
-    removals: BTreeMap<IpAddr, StandingRemoval>,
+    removals: BTreeMap<IpAddr, KnownSourceRemoval>,
     revision: LogIndex,
 }
 
 /// What one source has at one telephone system now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PairStanding {
+pub struct KnownSourceState {
     /// The address of the phones, the trunk or the partner.
     pub source: IpAddr,
     /// The telephone system.
@@ -79,7 +80,7 @@ pub struct PairStanding {
     pub seen_at: Timestamp,
 }
 
-impl PairStanding {
+impl KnownSourceState {
     /// When the last part of the standing ends, unless a sensor reports it again.
     pub fn until(&self) -> Timestamp {
         self.phones_until.max(self.partner_until).unwrap_or(self.seen_at)
@@ -88,7 +89,8 @@ impl PairStanding {
 
 /// An administrator's removal of an address's standing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingRemoval {
+#[serde(rename = "StandingRemoval")]
+pub struct KnownSourceRemoval {
     /// The address.
     pub source: IpAddr,
     /// When it was removed.
@@ -99,14 +101,14 @@ pub struct StandingRemoval {
     pub by: Actor,
 }
 
-impl Standings {
+impl KnownSources {
     /// Every pair that has standing at `now`, in order of source and system.
-    pub fn pairs(&self, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+    pub fn pairs(&self, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         self.pairs_of(FIRST_ADDRESS..=LAST_ADDRESS, now)
     }
 
     /// The standing of one source at `now`, in order of system.
-    pub fn of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+    pub fn of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         let source = canonical(source);
         self.pairs_of(source..=source, now)
     }
@@ -117,7 +119,7 @@ impl Standings {
     }
 
     /// The standing of all addresses of a network at `now`.
-    pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = PairStanding> {
+    pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         self.pairs_of(network.network()..=network.broadcast(), now)
     }
 
@@ -137,12 +139,12 @@ impl Standings {
     }
 
     /// The removals in force at `now`, in order of address.
-    pub fn removals(&self, now: Timestamp) -> impl Iterator<Item = &StandingRemoval> {
+    pub fn removals(&self, now: Timestamp) -> impl Iterator<Item = &KnownSourceRemoval> {
         self.removals.values().filter(move |removal| now < removal.until)
     }
 
     /// The removal of one address, if it is in force at `now`.
-    pub fn removal(&self, source: IpAddr, now: Timestamp) -> Option<&StandingRemoval> {
+    pub fn removal(&self, source: IpAddr, now: Timestamp) -> Option<&KnownSourceRemoval> {
         self.removals.get(&canonical(source)).filter(|removal| now < removal.until)
     }
 
@@ -156,8 +158,8 @@ impl Standings {
         &self,
         sources: RangeInclusive<IpAddr>,
         now: Timestamp,
-    ) -> impl Iterator<Item = PairStanding> {
-        let mut phones = self.phones.live(&sources, Standing::LASTS, now).peekable();
+    ) -> impl Iterator<Item = KnownSourceState> {
+        let mut phones = self.phones.live(&sources, KnownSource::LASTS, now).peekable();
         let mut partners = self.partners.live(&sources, PARTNER_LASTS, now).peekable();
         std::iter::from_fn(move || {
             let next = [phones.peek().map(|(pair, _)| *pair), partners.peek().map(|(pair, _)| *pair)];
@@ -167,14 +169,14 @@ impl Standings {
             let reported_at = report.map(|report| report.at);
             let Phones { accounts, shared_port, is_trunk } =
                 report.map(|report| report.what).unwrap_or_default();
-            Some(PairStanding {
+            Some(KnownSourceState {
                 source,
                 system,
                 accounts,
                 shared_port,
                 is_trunk,
                 is_partner: noted_at.is_some(),
-                phones_until: reported_at.map(|at| at.after(Standing::LASTS)),
+                phones_until: reported_at.map(|at| at.after(KnownSource::LASTS)),
                 partner_until: noted_at.map(|at| at.after(PARTNER_LASTS)),
                 seen_at: reported_at.max(noted_at)?,
             })
@@ -185,8 +187,8 @@ impl Standings {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about standing")]
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         let is_changed = match event {
-            Event::Attack(AttackEvent::StandingSeen(StandingSeen { pairs })) => {
-                self.phones.forget_while(|report| report.at.after(Standing::LASTS) <= at)
+            Event::Attack(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })) => {
+                self.phones.forget_while(|report| report.at.after(KnownSource::LASTS) <= at)
                     | pairs.iter().fold(false, |is_changed, pair| self.report(pair, index, at) | is_changed)
             }
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
@@ -204,12 +206,12 @@ impl Standings {
                 );
                 true
             }
-            Event::Settings(SettingsEvent::StandingRemoved(StandingRemoved { source, by })) => {
+            Event::Settings(SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by })) => {
                 self.phones.remove_source(*source);
                 self.partners.remove_source(*source);
                 self.removals.retain(|_, removal| at < removal.until);
                 let (source, until, by) = (*source, at.after(REMOVAL_LASTS), by.clone());
-                self.removals.insert(source, StandingRemoval { source, at, until, by });
+                self.removals.insert(source, KnownSourceRemoval { source, at, until, by });
                 true
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => {
@@ -255,13 +257,13 @@ impl Standings {
     }
 
     /// Replaces the report of one pair, and says whether that changed anything.
-    fn report(&mut self, standing: &Standing, index: LogIndex, at: Timestamp) -> bool {
-        let Standing { source, system, accounts, shared_port, is_trunk } = *standing;
+    fn report(&mut self, known_sources: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
+        let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_sources;
         if accounts == 0 && !is_trunk {
             return self.phones.remove((source, system));
         }
         let what = Phones { accounts, shared_port, is_trunk };
-        self.phones.insert((source, system), Report { index, at, what }, MAX_STANDING_PAIRS);
+        self.phones.insert((source, system), Report { index, at, what }, MAX_KNOWN_SOURCE_PAIRS);
         true
     }
 }
@@ -276,34 +278,34 @@ fn places(phones: &[SocketAddr]) -> usize {
 pub(in crate::decide) fn spared(list: &PhonesSpared) -> Event {
     let phones = Vec::from_iter(list.addresses());
     let spared = PhonesSpared::new(list.source, list.system, &phones);
-    spared.map_or_else(|| StandingSeen { pairs: Vec::new() }.into(), Event::from)
+    spared.map_or_else(|| KnownSourcesSeen { pairs: Vec::new() }.into(), Event::from)
 }
 
 /// A sensor's report as the log records it: canonical, and within its bounds.
-pub(in crate::decide) fn seen(StandingSeen { pairs }: StandingSeen) -> Event {
-    let pairs = pairs.into_iter().take(StandingSeen::MAX_PAIRS).map(|pair| Standing {
+pub(in crate::decide) fn seen(KnownSourcesSeen { pairs }: KnownSourcesSeen) -> Event {
+    let pairs = pairs.into_iter().take(KnownSourcesSeen::MAX_PAIRS).map(|pair| KnownSource {
         source: canonical(pair.source),
         system: canonical(pair.system),
-        accounts: pair.accounts.min(Standing::MAX_ACCOUNTS),
+        accounts: pair.accounts.min(KnownSource::MAX_ACCOUNTS),
         ..pair
     });
-    StandingSeen { pairs: pairs.collect() }.into()
+    KnownSourcesSeen { pairs: pairs.collect() }.into()
 }
 
 /// Decides on the removal of an address's standing.
 pub(in crate::decide) fn remove(
-    standing: &Standings,
-    StandingRemoved { source, by }: StandingRemoved,
+    known_sources: &KnownSources,
+    KnownSourceRemoved { source, by }: KnownSourceRemoved,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let source = canonical(source);
-    if standing.of(source, at).next().is_none() {
-        return Err(Rejection::NoStanding { address: source });
+    if known_sources.of(source, at).next().is_none() {
+        return Err(Rejection::NotAKnownSource { address: source });
     }
-    if standing.removal(source, at).is_none() && MAX_STANDING_REMOVALS <= standing.removals(at).count() {
-        return Err(Rejection::ListFull { list: "removed partners", limit: MAX_STANDING_REMOVALS });
+    if known_sources.removal(source, at).is_none() && MAX_KNOWN_SOURCE_REMOVALS <= known_sources.removals(at).count() {
+        return Err(Rejection::ListFull { list: "removed partners", limit: MAX_KNOWN_SOURCE_REMOVALS });
     }
-    Ok(vec![StandingRemoved { source, by }.into()])
+    Ok(vec![KnownSourceRemoved { source, by }.into()])
 }
 
 /// What a sensor reports of a pair.
@@ -393,7 +395,7 @@ impl<T: Canonical> Canonical for Report<T> {
     }
 }
 
-impl Canonical for StandingRemoval {
+impl Canonical for KnownSourceRemoval {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { source, at, until, by } = self;
         source.put(out);
@@ -403,7 +405,7 @@ impl Canonical for StandingRemoval {
     }
 }
 
-impl Canonical for Standings {
+impl Canonical for KnownSources {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { phones, partners, spared, spared_count: _, removals, revision } = self;
         phones.by_pair.put(out);

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use log_format::event::Standing;
+use log_format::event::KnownSource;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
-use projections::decide::Standings;
+use projections::decide::KnownSources;
 use sensors::Engine;
 use sensors::service::{Activity, Registered, Tracker};
 use serde::{Deserialize, Serialize};
@@ -24,18 +24,19 @@ pub(super) struct News {
     /// Sources whose standing an administrator has removed. It comes before the rest.
     pub(super) removed: Vec<IpAddr>,
     /// Each with its end.
-    pub(super) standings: Vec<(Standing, Timestamp)>,
+    #[serde(rename = "standings")]
+    pub(super) known_sources: Vec<(KnownSource, Timestamp)>,
     pub(super) phones: Vec<Registered>,
 }
 
 impl News {
     pub(super) const fn is_empty(&self) -> bool {
-        self.removed.is_empty() && self.standings.is_empty() && self.phones.is_empty()
+        self.removed.is_empty() && self.known_sources.is_empty() && self.phones.is_empty()
     }
 
     pub(super) fn apply(&self, engine: &mut Engine, now: Timestamp) {
-        self.removed.iter().for_each(|source| engine.withdraw_standing(*source));
-        self.standings.iter().for_each(|(standing, until)| engine.restore_standing(standing, now, *until));
+        self.removed.iter().for_each(|source| engine.withdraw_known_sources(*source));
+        self.known_sources.iter().for_each(|(known_sources, until)| engine.restore_known_sources(known_sources, now, *until));
         engine.restore_phones(&self.phones, now);
     }
 }
@@ -51,7 +52,7 @@ pub(super) struct Reader {
 
 impl Reader {
     /// What has changed since the last call.
-    pub(super) fn read(&mut self, log: &Standings, now: Timestamp) -> News {
+    pub(super) fn read(&mut self, log: &KnownSources, now: Timestamp) -> News {
         if self.revision.replace(log.revision()) == Some(log.revision()) {
             return News::default();
         }
@@ -66,9 +67,9 @@ impl Reader {
             let Some(until) = pair.phones_until.filter(|until| last_end <= *until) else { continue };
             let (source, system, shared_port) = (pair.source, pair.system, pair.shared_port);
             self.newest.0 = self.newest.0.max(until);
-            let standing =
-                Standing { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };
-            news.standings.push((standing, until));
+            let known_sources =
+                KnownSource { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };
+            news.known_sources.push((known_sources, until));
         }
         news
     }
@@ -89,11 +90,11 @@ impl Exchange {
         self.0.iter_mut().filter(move |(other, _)| **other != sensor).map(|(_, waiting)| waiting)
     }
 
-    pub(super) fn tell(&mut self, sensor: usize, standings: &[Standing], now: Timestamp) {
-        for News { standings: waiting, .. } in self.others(sensor) {
+    pub(super) fn tell(&mut self, sensor: usize, known_sources: &[KnownSource], now: Timestamp) {
+        for News { known_sources: waiting, .. } in self.others(sensor) {
             let room = MAX_WAITING.saturating_sub(waiting.len());
             waiting
-                .extend(standings.iter().take(room).map(|standing| (*standing, now.after(Standing::LASTS))));
+                .extend(known_sources.iter().take(room).map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))));
         }
     }
 
@@ -106,8 +107,8 @@ impl Exchange {
 
     /// Adds what the others have seen since this sensor's last call.
     pub(super) fn hear(&mut self, sensor: usize, news: &mut News) {
-        let News { standings, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
-        news.standings.extend(standings);
+        let News { known_sources, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
+        news.known_sources.extend(known_sources);
         news.phones.extend(phones);
     }
 }
