@@ -122,11 +122,11 @@ fn block(block: &Block) -> String {
         Some(rule) => {
             let evidence = block.evidence.clone().unwrap_or_default();
             let victim = block.victim.as_ref().map(|victim| format!(", victim {victim}")).unwrap_or_default();
-            let strike = match block.strikes {
+            let block_count = match block.strikes {
                 0 => String::new(),
-                strike => format!(", block {strike} within 30 days"),
+                block_count => format!(", block {block_count} within 30 days"),
             };
-            format!("{rule}, {evidence}, count {count}{victim}{strike}")
+            format!("{rule}, {evidence}, count {count}{victim}{block_count}")
         }
         None => {
             let [by, text] = [&block.by, &block.note].map(|text| text.as_deref().unwrap_or_default());

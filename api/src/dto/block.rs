@@ -28,7 +28,7 @@ pub(crate) struct Facts<'a> {
     sanction: Sanction,
     scope: Scope,
     why: Why<'a>,
-    strikes: u32,
+    block_count: u32,
     index: LogIndex,
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Entry<'a> {
 impl<'a> Facts<'a> {
     /// Facts of a row of the denylist.
     pub(crate) fn of_row(row: &DenylistRow<'a>) -> Self {
-        let DenylistRow { block, address: _, scope, sanction, since, until, strikes, reason, by, log_index } =
+        let DenylistRow { block, address: _, scope, sanction, since, until, block_count, reason, by, log_index } =
             *row;
         let why = match reason {
             Reason::Attack(AttackReason {
@@ -89,12 +89,12 @@ impl<'a> Facts<'a> {
             },
             Reason::Manual { note } => Why::Manual { by, note },
         };
-        Self { network: row.network(), block, since, until, sanction, scope, why, strikes, index: log_index }
+        Self { network: row.network(), block, since, until, sanction, scope, why, block_count, index: log_index }
     }
 
     /// Facts of a block that begins with this event.
     pub(crate) fn of_blocked(event: &'a AddressBlocked, entry: Entry<'a>) -> Self {
-        let AddressBlocked { block, source, scope, sanction, reason, until, strikes } = event;
+        let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
         let network = network_of(*source, *scope);
         Self {
             network,
@@ -104,7 +104,7 @@ impl<'a> Facts<'a> {
             sanction: *sanction,
             scope: *scope,
             why: Why::of(reason, attacker_user_agent(entry.envelope, &network)),
-            strikes: *strikes,
+            block_count: *block_count,
             index: entry.index,
         }
     }
@@ -112,7 +112,7 @@ impl<'a> Facts<'a> {
     /// Facts of a denylist entry that begins with this event.
     pub(crate) fn of_denied(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
         let AddressDenied { network, reason, until } = event;
-        let (why, strikes) = match reason {
+        let (why, block_count) = match reason {
             DenyReason::Threshold { blocks, last } => {
                 (Why::of(last, attacker_user_agent(entry.envelope, network)), *blocks)
             }
@@ -127,7 +127,7 @@ impl<'a> Facts<'a> {
             sanction: Sanction::Permanent,
             scope: if is_address { Scope::Address } else { Scope::Prefix(network.prefix_len()) },
             why,
-            strikes,
+            block_count,
             index: entry.index,
         }
     }
@@ -155,7 +155,7 @@ impl<'a> Why<'a> {
 
 /// The block as JSON.
 pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
-    let Facts { network, block, since, until, sanction, scope, why, strikes, index } = facts;
+    let Facts { network, block, since, until, sanction, scope, why, block_count, index } = facts;
     let mut shown = Block {
         address: address_text(network),
         block_id: block.to_string(),
@@ -164,7 +164,7 @@ pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
         sanction: sanction.name().into(),
         scope: scope.name().into(),
         port: scope.port(),
-        strikes,
+        strikes: block_count,
         threshold: around.threshold,
         log_index: index.get(),
         enforced_on: enforced_on(around.view, index),

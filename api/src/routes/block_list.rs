@@ -32,7 +32,7 @@ const SORTS: [(&str, DenylistSort); 4] = [
     ("since", DenylistSort::Since),
     ("until", DenylistSort::Until),
     ("address", DenylistSort::Address),
-    ("strikes", DenylistSort::Strikes),
+    ("strikes", DenylistSort::BlockCount),
 ];
 
 const SANCTIONS: [Sanction; 3] = [Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];

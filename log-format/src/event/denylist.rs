@@ -27,19 +27,20 @@ pub struct AddressBlocked {
     pub until: Timestamp,
     /// The number of this dynamic block within the threshold's window, from 1; 0 if it does not
     /// count.
-    pub strikes: u32,
+    #[serde(rename = "strikes")]
+    pub block_count: u32,
 }
 
 impl AddressBlocked {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { block, source, scope, sanction, reason, until, strikes } = self;
+        let Self { block, source, scope, sanction, reason, until, block_count } = self;
         out.word("block", block);
         out.word("source", source);
         out.word("scope", scope);
         out.word("sanction", sanction.name());
         reason.list_fields(out);
         out.word("until", until);
-        out.word("strikes", strikes);
+        out.word("strikes", block_count);
     }
 }
 

@@ -229,7 +229,7 @@ fn soft_block_of(model: &mut Model, number: u8, rule: Rule) -> u64 {
     let Some(Event::Denylist(DenylistEvent::AddressBlocked(blocked))) = events.last() else {
         panic!("{events:?}");
     };
-    assert_eq!((blocked.sanction, blocked.strikes), (Sanction::SoftBlock, 0));
+    assert_eq!((blocked.sanction, blocked.block_count), (Sanction::SoftBlock, 0));
     blocked.until.since(model.last_accepted_at()).as_secs()
 }
 

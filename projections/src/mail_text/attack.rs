@@ -127,7 +127,7 @@ impl Writer<'_> {
 
     /// The texts "Action" and "Action Note" for a block.
     fn action_texts_for_block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
-        let AddressBlocked { source, scope, sanction, until, strikes, .. } = *blocked;
+        let AddressBlocked { source, scope, sanction, until, block_count, .. } = *blocked;
         let subject = match scope {
             Scope::Address => format!("IP address {source}"),
             Scope::AroundPhones if source.is_ipv4() => format!("IP address {source}"),
@@ -158,7 +158,7 @@ impl Writer<'_> {
             }
             threshold if threshold == 0 || scope != Scope::Address => String::new(),
             threshold => format!(
-                "IP address will be blocked permanently after {} and more successive attacks; this is number {strikes}",
+                "IP address will be blocked permanently after {} and more successive attacks; this is number {block_count}",
                 threshold.saturating_add(1)
             ),
         };

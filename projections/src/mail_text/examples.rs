@@ -145,7 +145,7 @@ fn block(now: Timestamp) -> Event {
             known_user_agent: true,
         },
         until: now.after(HOUR),
-        strikes: 1,
+        block_count: 1,
     })
 }
 

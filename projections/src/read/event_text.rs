@@ -343,7 +343,7 @@ fn denylist(event: &DenylistEvent) -> String {
             sanction,
             reason,
             until,
-            strikes: _,
+            block_count: _,
         }) => {
             let what = match scope {
                 Scope::Address => source.to_string(),
@@ -561,7 +561,7 @@ mod tests {
             sanction: Sanction::Block,
             reason: BlockReason::Manual { by, note: Text::default() },
             until: Timestamp::from_seconds(1_767_322_800),
-            strikes: 0,
+            block_count: 0,
         };
         assert_eq!(
             told(DenylistEvent::AddressBlocked(blocked)),

@@ -136,7 +136,7 @@ fn repeats_at_one_system_last_longer_and_never_for_good() {
     let mut world = world();
     let minutes = |world: &mut World, system| {
         let blocked = world.guess_beside(OFFICE, system, &[]).unwrap();
-        assert_eq!(blocked.strikes, 0);
+        assert_eq!(blocked.block_count, 0);
         let seconds = blocked.until.since(world.now).as_secs();
         world.pass(seconds + 1);
         seconds / 60

@@ -303,13 +303,13 @@ fn check_facts(world: &World) {
                 let lasts = blocked.until.since(envelope.accepted_at);
                 assert!(Duration::ZERO < lasts);
                 if blocked.sanction == Sanction::SoftBlock {
-                    assert_eq!(blocked.strikes, 0);
+                    assert_eq!(blocked.block_count, 0);
                     assert!(lasts <= Duration::from_secs(SOFT_BLOCK_SECONDS * 11 / 10));
                     assert!(lasts <= Duration::from_secs(300));
                 }
-                if 0 < blocked.strikes {
+                if 0 < blocked.block_count {
                     let steps = [3_600, 14_400, 86_400];
-                    let step = steps[usize::try_from(blocked.strikes - 1).unwrap().min(2)];
+                    let step = steps[usize::try_from(blocked.block_count - 1).unwrap().min(2)];
                     let tenth = Duration::from_secs(step / 10);
                     assert!(lasts.abs_diff(Duration::from_secs(step)) <= tenth, "{blocked:?}");
                 }

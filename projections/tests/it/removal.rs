@@ -212,7 +212,7 @@ fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
 fn blocked(world: &World, events: &[Event]) -> Option<(u32, u64)> {
     events.iter().find_map(|event| {
         let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else { return None };
-        Some((blocked.strikes, blocked.until.since(world.model.last_accepted_at()).as_secs()))
+        Some((blocked.block_count, blocked.until.since(world.model.last_accepted_at()).as_secs()))
     })
 }
 

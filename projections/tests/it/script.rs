@@ -357,7 +357,7 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                     Scope::PortAtSystem(_) | Scope::AroundPhones => " at its victim".to_owned(),
                 },
                 fact.sanction.name(),
-                fact.strikes
+                fact.block_count
             )
         }
         DenylistEvent::AddressReleased(fact) => match fact.cause {
@@ -463,7 +463,7 @@ fn rows(world: &World) -> Vec<String> {
             row.log_index,
             row.network(),
             row.sanction.name(),
-            row.strikes
+            row.block_count
         )
     });
     rows.collect()

@@ -186,7 +186,7 @@ fn note() -> String {
                 note: Text::new(note.as_bytes()),
             },
             until: Timestamp::from_seconds(1_800_000_000),
-            strikes: 0,
+            block_count: 0,
         }))
     };
     let without = codec::encode(&event("")).map_or(0, |payload| payload.len());

@@ -84,7 +84,7 @@ fn about_phones() -> [(String, Event); 7] {
             sanction: Sanction::Block,
             reason: attack_reason(),
             until: at(300),
-            strikes: 0,
+            block_count: 0,
         })
     };
     let spared = |source, system| {
@@ -228,7 +228,7 @@ fn denylist() -> [(&'static str, DenylistEvent); 12] {
             sanction,
             reason,
             until: at(3_600),
-            strikes: 2,
+            block_count: 2,
         })
     };
     let released = |cause| DenylistEvent::AddressReleased(AddressReleased { source: v6(7), cause });

@@ -54,7 +54,8 @@ type AtSystem = (IpAddr, (IpAddr, Option<u16>));
 pub(crate) struct Terms {
     /// Its planned length.
     pub(crate) length: Duration,
-    pub(crate) strikes: u32,
+    #[serde(rename = "strikes")]
+    pub(crate) block_count: u32,
     /// Whether an attack was the reason, not an administrator.
     pub(crate) is_dynamic: bool,
 }
@@ -287,10 +288,10 @@ impl Addresses {
     }
 
     pub(crate) fn block(&mut self, event: &AddressBlocked, host: HostId, at: Timestamp) {
-        let AddressBlocked { block, source, scope, sanction, reason, until, strikes } = event;
+        let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
         let is_longer = self.blocks.blocks(*source).iter().any(|held| held.id == *block && held.is_live(at));
         let is_dynamic = matches!(reason, BlockReason::Attack { .. });
-        let detail = Terms { length: until.since(at), strikes: *strikes, is_dynamic };
+        let detail = Terms { length: until.since(at), block_count: *block_count, is_dynamic };
         let held = Block::of(event, detail);
         let system = held.system;
         self.blocks.insert(*source, held, at);
@@ -305,7 +306,7 @@ impl Addresses {
             let count = self.blocks_counted_at(*source, system, *scope, at).saturating_add(1);
             self.system_blocks.insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
         }
-        if 0 < *strikes {
+        if 0 < *block_count {
             self.histories.push(*source, (victim_of(reason), Seen::One(host)), at);
         }
     }
@@ -428,9 +429,9 @@ impl Canonical for Allowance {
 
 impl Canonical for Terms {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { length, strikes, is_dynamic } = self;
+        let Self { length, block_count, is_dynamic } = self;
         u64::try_from(length.as_nanos()).unwrap_or(u64::MAX).put(out);
-        strikes.put(out);
+        block_count.put(out);
         u8::from(*is_dynamic).put(out);
     }
 }

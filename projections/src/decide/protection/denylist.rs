@@ -272,7 +272,7 @@ pub(in crate::decide) fn block(
         sanction: Sanction::Block,
         reason: BlockReason::Manual { by, note },
         until,
-        strikes: 0,
+        block_count: 0,
     };
     Ok(vec![blocked.into()])
 }
@@ -385,9 +385,9 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
     if blocks.filter(|block| block.scope == scope).any(|block| block.is_live(at)) {
         return None;
     }
-    let strikes = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, strikes, (offence.block, source), at);
-    dynamic_block(model, offence, (Sanction::Block, until, strikes))
+    let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
+    let until = escalation::firm_until(&model.settings, block_count, (offence.block, source), at);
+    dynamic_block(model, offence, (Sanction::Block, until, block_count))
 }
 
 /// Extends the block of a source that attacks during it. It stays the same block and counts once.
@@ -397,8 +397,8 @@ fn slide(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent
     }
     let held = model.addresses.blocks.strongest(offence.source, at).filter(|held| held.detail.is_dynamic)?;
     let until = escalation::slid_until(held.detail.length, held.until, at)?;
-    let (id, strikes) = (held.id, held.detail.strikes);
-    dynamic_block(model, Offence { block: id, ..offence }, (Sanction::Block, until, strikes))
+    let (id, block_count) = (held.id, held.detail.block_count);
+    dynamic_block(model, Offence { block: id, ..offence }, (Sanction::Block, until, block_count))
 }
 
 /// The next step: a longer block, or the denylist if the threshold is reached and the list has
@@ -420,19 +420,19 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
 /// A block of the whole address that is longer than its last one.
 fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
-    let strikes = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, strikes, (offence.block, source), at);
+    let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
+    let until = escalation::firm_until(&model.settings, block_count, (offence.block, source), at);
     // The kernel holds one end for each address: a block must not end before the soft block that it
     // replaces.
     let soft = model.addresses.blocks.strongest(source, at).map(|held| held.until);
-    dynamic_block(model, offence, (Sanction::Block, until.max(soft.unwrap_or_default()), strikes))
+    dynamic_block(model, offence, (Sanction::Block, until.max(soft.unwrap_or_default()), block_count))
 }
 
 /// The block, if the table has room for it.
 fn dynamic_block(
     model: &Model,
     offence: Offence,
-    (sanction, until, strikes): (Sanction, Timestamp, u32),
+    (sanction, until, block_count): (Sanction, Timestamp, u32),
 ) -> Option<DenylistEvent> {
     let Offence { source, scope, due: _, reason, block, seen: _ } = offence;
     let room = model.addresses.blocks.has_room_for(source, sanction);
@@ -443,7 +443,7 @@ fn dynamic_block(
         sanction,
         reason,
         until,
-        strikes,
+        block_count,
     }))
 }
 

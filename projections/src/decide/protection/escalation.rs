@@ -33,11 +33,11 @@ pub(in crate::decide) fn soft_until(block: BlockId, source: IpAddr, at: Timestam
 /// When the `strike`th dynamic block of an address, made at `at`, ends.
 pub(in crate::decide) fn firm_until(
     settings: &Settings,
-    strike: u32,
+    block_count: u32,
     (block, source): (BlockId, IpAddr),
     at: Timestamp,
 ) -> Timestamp {
-    let seconds = settings.seconds_of_block(strike);
+    let seconds = settings.seconds_of_block(block_count);
     if settings.is_flat() {
         return at.after(Duration::from_secs(seconds));
     }

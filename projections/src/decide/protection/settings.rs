@@ -228,8 +228,8 @@ impl Settings {
     }
 
     /// Seconds of the `strike`th dynamic block, from 1.
-    pub fn seconds_of_block(&self, strike: u32) -> u64 {
-        let step = usize::try_from(strike.saturating_sub(1)).unwrap_or(usize::MAX);
+    pub fn seconds_of_block(&self, block_count: u32) -> u64 {
+        let step = usize::try_from(block_count.saturating_sub(1)).unwrap_or(usize::MAX);
         let seconds = self.block_seconds.get(step).or(self.block_seconds.last());
         seconds.copied().unwrap_or(MIN_BLOCK_SECONDS)
     }

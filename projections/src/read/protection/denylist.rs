@@ -38,7 +38,7 @@ pub struct DenylistRow<'a> {
     pub until: Option<Timestamp>,
     /// The number of this dynamic block within the threshold's time, from 1; 0 if it does not
     /// count. For a denial by the threshold, the number of earlier blocks.
-    pub strikes: u32,
+    pub block_count: u32,
     /// Why.
     pub reason: &'a Reason,
     /// The author.
@@ -123,7 +123,7 @@ pub enum DenylistSort {
     /// The address.
     Address,
     /// The number of earlier blocks.
-    Strikes,
+    BlockCount,
 }
 
 /// The direction of a sort.
@@ -157,7 +157,8 @@ impl DenylistCounts {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Detail {
     pub(super) since: Timestamp,
-    strikes: u32,
+    #[serde(rename = "strikes")]
+    block_count: u32,
     reason: Reason,
     by: Actor,
     pub(super) log_index: LogIndex,
@@ -253,14 +254,14 @@ impl DenylistView {
     }
 
     fn block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
-        let AddressBlocked { block, source, scope, reason, strikes, .. } = event;
+        let AddressBlocked { block, source, scope, reason, block_count, .. } = event;
         // An extended block keeps its start and its reason.
         let held = self.blocks.blocks(*source).iter();
         let mut held =
             held.filter(|held| held.id == *block && held.scope == *scope && held.is_live(entry.at));
         let detail = match held.next() {
             Some(held) => held.detail.clone(),
-            None => Detail::new((entry, network_of(*source, *scope)), *strikes, reason),
+            None => Detail::new((entry, network_of(*source, *scope)), *block_count, reason),
         };
         self.put_block(*source, Block::of(event, detail), entry.at);
     }
@@ -288,7 +289,7 @@ impl DenylistView {
             let &AttackReason { rule, attack, evidence, count, victim, known_user_agent, .. } = reason;
             let victim = victim.unwrap_or(IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED));
             let last = BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent };
-            let reason = DenyReason::Threshold { blocks: denied.detail.strikes, last };
+            let reason = DenyReason::Threshold { blocks: denied.detail.block_count, last };
             Some(AddressDenied { network, reason, until: denied.until })
         })
     }
@@ -429,7 +430,7 @@ impl Detail {
         }
     }
 
-    fn new((entry, blocked): (Entry<'_>, IpNet), strikes: u32, reason: &BlockReason) -> Self {
+    fn new((entry, blocked): (Entry<'_>, IpNet), block_count: u32, reason: &BlockReason) -> Self {
         let (reason, by) = match reason {
             BlockReason::Manual { by, note } => (Reason::Manual { note: note.clone() }, by.clone()),
             BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
@@ -447,7 +448,7 @@ impl Detail {
                 (Reason::Attack(reason), Actor::System)
             }
         };
-        Self { since: entry.at, strikes, reason, by, log_index: entry.index }
+        Self { since: entry.at, block_count, reason, by, log_index: entry.index }
     }
 }
 
@@ -475,7 +476,7 @@ impl Detail {
         (scope, sanction): (Scope, Sanction),
         until: Option<Timestamp>,
     ) -> DenylistRow<'_> {
-        let Self { since, strikes, reason, by, log_index } = self;
+        let Self { since, block_count, reason, by, log_index } = self;
         DenylistRow {
             block,
             address,
@@ -483,7 +484,7 @@ impl Detail {
             sanction,
             since: *since,
             until,
-            strikes: *strikes,
+            block_count: *block_count,
             reason,
             by,
             log_index: *log_index,
@@ -516,9 +517,9 @@ impl Canonical for Reason {
 
 impl Canonical for Detail {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { since, strikes, reason, by, log_index } = self;
+        let Self { since, block_count, reason, by, log_index } = self;
         since.put(out);
-        strikes.put(out);
+        block_count.put(out);
         reason.put(out);
         by.put(out);
         log_index.put(out);

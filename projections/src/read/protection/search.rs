@@ -156,7 +156,7 @@ fn sort_value(row: &DenylistRow<'_>, sort: DenylistSort) -> SortValue {
         DenylistSort::Since => SortValue::Time(row.since),
         DenylistSort::Until => SortValue::Time(row.until.unwrap_or(Timestamp::MAX)),
         DenylistSort::Address => SortValue::Address(row.address),
-        DenylistSort::Strikes => SortValue::Count(row.strikes),
+        DenylistSort::BlockCount => SortValue::Count(row.block_count),
     }
 }
 

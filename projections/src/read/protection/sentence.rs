@@ -226,7 +226,7 @@ impl Explanation<'_> {
         let text = self.accused(reason);
         match row.sanction {
             Sanction::Permanent => {
-                format!("it was blocked {} within 30 days; the last time it {text}", times(row.strikes))
+                format!("it was blocked {} within 30 days; the last time it {text}", times(row.block_count))
             }
             Sanction::SoftBlock => format!("it {text}; that could be forged, so the block is short"),
             Sanction::Observe | Sanction::Shape | Sanction::Block => format!("it {text}"),

@@ -38,7 +38,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             let slid = escalation::slid_until(held.detail.length, held.until, at);
             let until = slid.filter(|_| !model.settings.is_flat()).or(is_new.then_some(held.until))?;
             let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
-            dynamic_block(model, offence, (Sanction::Block, until, held.detail.strikes))
+            dynamic_block(model, offence, (Sanction::Block, until, held.detail.block_count))
         }
     }
 }
