@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn the_largest_payload_is_read_again_and_a_larger_one_is_not_written() {
-        const KIND: Kind = Kind::StrikesCounted;
+        const KIND: Kind = Kind::AuthFailuresCounted;
         // Three bytes for the length, and one for each of the widest numbers.
         let mut numbers = vec![1_u128; MAX_PAYLOAD - 3];
         let mut bytes = pack(KIND, &numbers).unwrap();

@@ -37,7 +37,7 @@ fn old(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
         }
         // The same struct: its enums had fewer variants.
         (Kind::NoteObserved, 1)
-        | (Kind::StrikesCounted, 2)
+        | (Kind::AuthFailuresCounted, 2)
         | (Kind::AttackObserved | Kind::AddressBlocked | Kind::SettingsChanged, 3)
         | (Kind::AddressDenied, 4) => kind.decode(payload)?,
         (kind, schema) => return Err(CodecError::UnknownSchema { kind, schema }),

@@ -221,7 +221,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::RequestNoted => ("request.run", &[]),
         Kind::ChangeRequested => ("request.no-change", &[]),
         Kind::AttackObserved
-        | Kind::StrikesCounted
+        | Kind::AuthFailuresCounted
         | Kind::NoteObserved
         | Kind::KnownSourcesSeen
         | Kind::PhonesSpared => return None,

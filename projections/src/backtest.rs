@@ -149,8 +149,8 @@ impl Backtest {
             Event::Attack(AttackEvent::Observed(observed)) => {
                 Replay::Decide(AttackEvent::Observed(self.weighed(observed.clone())))
             }
-            Event::Attack(AttackEvent::StrikesCounted(counted)) => {
-                Replay::Decide(AttackEvent::StrikesCounted(counted.clone()))
+            Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
+                Replay::Decide(AttackEvent::AuthFailuresCounted(counted.clone()))
             }
             Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
             Event::Attack(AttackEvent::Noted(noted)) => match self.charge(noted) {

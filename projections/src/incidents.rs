@@ -133,7 +133,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
         // Changes by administrators need no notice, and attacks come by the thousand.
         Event::Attack(
             AttackEvent::Observed(_)
-            | AttackEvent::StrikesCounted(_)
+            | AttackEvent::AuthFailuresCounted(_)
             | AttackEvent::KnownSourcesSeen(_)
             | AttackEvent::PhonesSpared(_),
         ) => None,

@@ -174,7 +174,7 @@ impl<'a> Subjects<'a> {
         match event {
             AttackEvent::Observed(event) => self.address(event.source),
             AttackEvent::Noted(event) => self.address(event.source),
-            AttackEvent::StrikesCounted(event) => {
+            AttackEvent::AuthFailuresCounted(event) => {
                 self.addresses(event.deltas.iter().map(|delta| delta.source))
             }
             AttackEvent::KnownSourcesSeen(event) => self.addresses(event.pairs.iter().map(|pair| pair.source)),

@@ -166,7 +166,7 @@ impl Undo {
             | Kind::PartitionUndeleted
             | Kind::UpdateDefined => Self::Unconcerned,
             // Those of the cluster, its hosts, its sites and its protection.
-            Kind::StrikesCounted
+            Kind::AuthFailuresCounted
             | Kind::AddressReleased
             | Kind::AddressDenied
             | Kind::AddressAllowed

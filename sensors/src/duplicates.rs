@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Rule, Scope, StrikeDelta, StrikesCounted};
+use log_format::event::{Rule, Scope, AuthFailureDelta, AuthFailuresCounted};
 use log_format::time::Timestamp;
 
 use crate::detect::Strength;
@@ -53,7 +53,7 @@ impl Duplicates {
 
     /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
     /// sources than one event holds, the proven ones come first. Two weak strikes make one.
-    pub fn sum(&mut self, sensor: usize, rejections: &[Rejection], now: Timestamp) -> Vec<StrikeDelta> {
+    pub fn sum(&mut self, sensor: usize, rejections: &[Rejection], now: Timestamp) -> Vec<AuthFailureDelta> {
         let mut sums: BTreeMap<IpAddr, (u32, u32)> = BTreeMap::new();
         for Rejection { source, message, strength } in rejections {
             if self.is_first(sensor, self.key.hash_one((source, message)), now) {
@@ -66,14 +66,14 @@ impl Duplicates {
             }
         }
         let rule = Rule::BadRegistrations;
-        let mut deltas: Vec<StrikeDelta> = sums
+        let mut deltas: Vec<AuthFailureDelta> = sums
             .into_iter()
-            .map(|(source, (proven, halves))| StrikeDelta { source, rule, proven, unproven: halves / 2 })
+            .map(|(source, (proven, halves))| AuthFailureDelta { source, rule, proven, unproven: halves / 2 })
             .filter(|delta| delta.proven + delta.unproven > 0)
             .collect();
-        if deltas.len() > StrikesCounted::MAX_DELTAS {
+        if deltas.len() > AuthFailuresCounted::MAX_DELTAS {
             deltas.sort_by_key(|delta| std::cmp::Reverse((delta.proven, delta.unproven)));
-            deltas.truncate(StrikesCounted::MAX_DELTAS);
+            deltas.truncate(AuthFailuresCounted::MAX_DELTAS);
             deltas.sort();
         }
         deltas
@@ -122,7 +122,7 @@ mod tests {
         let strength = |number| if number % 5 == 4 { Strength::Proven } else { Strength::Unproven };
         let seen: Vec<Rejection> = (0..2_000).map(|number| rejection(number, 1, strength(number))).collect();
         let sums = Duplicates::new([1; 16]).sum(0, &seen, Timestamp::from_seconds(10));
-        assert_eq!(sums.len(), StrikesCounted::MAX_DELTAS);
+        assert_eq!(sums.len(), AuthFailuresCounted::MAX_DELTAS);
         assert_eq!(sums.iter().filter(|delta| delta.proven == 1).count(), 400);
         assert!(sums.is_sorted());
     }

@@ -24,7 +24,7 @@ mod service;
 mod prepared;
 mod silence;
 mod mitigation;
-mod strike;
+mod auth_failure;
 mod tables;
 mod waiting;
 

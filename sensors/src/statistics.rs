@@ -28,7 +28,7 @@ pub struct Statistics {
     /// Requests from own and local addresses, which are never blamed.
     pub exempt: u64,
     /// Bad registrations.
-    pub strikes: u64,
+    pub auth_failures: u64,
     /// Responses that a requested account or number does not exist.
     pub enumerations: u64,
     /// Verdicts.

@@ -229,7 +229,7 @@ impl Transactions {
         let table = &mut self.waiting(kind).table;
         let Some(Some(transaction)) = table.get_mut(&key) else { return };
         transaction.has_response = true;
-        if matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::Strike(..)) {
+        if matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::AuthFailure(..)) {
             transaction.pending = transaction.pending.saturating_sub(1);
         }
         if attempt_outcome == AttemptOutcome::Success && transaction.pending == 0 && !transaction.is_registered {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::disk::{Fault as DiskFault, Operation};
-use log_format::event::StrikesCounted;
+use log_format::event::AuthFailuresCounted;
 use log_format::ids::HostId;
 
 use crate::clock::Skew;
@@ -230,7 +230,7 @@ impl Faults {
             max_tail: if is_on(Class::ShortTail) { SHORT_TAIL } else { USUAL_TAIL },
             spool_bytes: swarm(Class::SmallSpool, SMALL_SPOOL, USUAL_SPOOL),
             chapter_entries: swarm(Class::SmallChapters, 24 + prng.below(104), USUAL_CHAPTER),
-            deltas: swarm(Class::LargeReports, StrikesCounted::MAX_DELTAS as u64, 4),
+            deltas: swarm(Class::LargeReports, AuthFailuresCounted::MAX_DELTAS as u64, 4),
             keep_entries: swarm(Class::ShortLog, prng.below(MOST_KEPT), USUAL_KEPT),
             has_ended: false,
             prng,

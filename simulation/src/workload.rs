@@ -13,7 +13,7 @@ use consensus::core::Ticket;
 use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope,
-    SettingChange, StrikeDelta, StrikesCounted, Text,
+    SettingChange, AuthFailureDelta, AuthFailuresCounted, Text,
 };
 use log_format::ids::{CommandId, HostId};
 use log_format::time::Timestamp;
@@ -64,7 +64,7 @@ impl ObservationNumber {
     }
 
     /// The number in a report of strikes.
-    pub(crate) fn of_strikes(counted: &StrikesCounted) -> Option<Self> {
+    pub(crate) fn of_auth_failures(counted: &AuthFailuresCounted) -> Option<Self> {
         counted.deltas.first().map(|delta| Self(u64::from(delta.unproven)))
     }
 }
@@ -261,7 +261,7 @@ impl Workload {
     pub(crate) fn observe(&mut self, host: HostId, at: Timestamp) -> (ObservationNumber, Observation) {
         self.observations += 1;
         let number = ObservationNumber(self.observations);
-        let fact = if self.prng.chance(400) { self.strikes(number) } else { self.attack(number, host) };
+        let fact = if self.prng.chance(400) { self.auth_failures(number) } else { self.attack(number, host) };
         (number, Observation { observed_at: at, fact })
     }
 
@@ -289,14 +289,14 @@ impl Workload {
 
     /// The first delta has the observation's number, under a rule whose strikes are not summed.
     /// Most of the others do too, and make the report large. The last three are real strikes.
-    fn strikes(&mut self, number: ObservationNumber) -> AttackEvent {
-        let marker = StrikeDelta {
+    fn auth_failures(&mut self, number: ObservationNumber) -> AttackEvent {
+        let marker = AuthFailureDelta {
             source: self.source(),
             rule: Rule::BlockedUserAgent,
             proven: 0,
             unproven: u32::try_from(number.0).unwrap_or(u32::MAX),
         };
-        let counted: [StrikeDelta; 3] = std::array::from_fn(|_| StrikeDelta {
+        let counted: [AuthFailureDelta; 3] = std::array::from_fn(|_| AuthFailureDelta {
             source: self.source(),
             rule: Rule::BadRegistrations,
             proven: u32::try_from(self.prng.below(8)).unwrap_or(0),
@@ -305,7 +305,7 @@ impl Workload {
         let most = if self.prng.chance(LARGE_REPORTS) { self.deltas } else { SMALL_REPORT };
         let markers = 1 + self.prng.below(most.saturating_sub(3));
         let deltas = (0..markers).map(|_| marker).chain(counted).collect();
-        AttackEvent::StrikesCounted(StrikesCounted { deltas })
+        AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })
     }
 
     /// Usually an attacker, sometimes an address that is never blocked.

@@ -579,7 +579,7 @@ fn provisional(observation: &Observation) -> Option<IpAddr> {
         AttackEvent::Observed(attack) if Sanction::Observe < attack.sanction => Some(attack.source),
         AttackEvent::Observed(_)
         | AttackEvent::Noted(_)
-        | AttackEvent::StrikesCounted(_)
+        | AttackEvent::AuthFailuresCounted(_)
         | AttackEvent::KnownSourcesSeen(_)
         | AttackEvent::PhonesSpared(_) => None,
     }

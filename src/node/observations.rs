@@ -17,7 +17,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use consensus::core::Ticket;
-use log_format::event::{AttackEvent, Sanction, SpoolDropped, StrikesCounted};
+use log_format::event::{AttackEvent, Sanction, SpoolDropped, AuthFailuresCounted};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::spool::{Priority, SpoolItem, SpoolRecord};
 use log_format::time::Timestamp;
@@ -148,7 +148,7 @@ impl Observations {
             // reason in the log.
             AttackEvent::Observed(_) | AttackEvent::PhonesSpared(_) => Priority::Action,
             // Nothing was done about it, so a full spool may forget it.
-            AttackEvent::Noted(_) | AttackEvent::StrikesCounted(_) | AttackEvent::KnownSourcesSeen(_) => {
+            AttackEvent::Noted(_) | AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) => {
                 Priority::Observation
             }
         };
@@ -347,7 +347,7 @@ impl Observations {
         if let Some((_, waiting)) = self.window.iter_mut().find(|(own, _)| *own == ticket) {
             self.dropped += 1;
             waiting.command.body =
-                CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted { deltas: Vec::new() }));
+                CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }));
             waiting.sent = Sent::No;
         }
     }

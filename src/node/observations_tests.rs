@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Rule, StrikeDelta};
+use log_format::event::{Rule, AuthFailureDelta};
 use log_format::ids::{ClusterId, Incarnation};
 
 use super::*;
@@ -45,13 +45,13 @@ impl World {
 
     fn observe(&mut self, count: u32) {
         for unproven in 1..=count {
-            let delta = StrikeDelta {
+            let delta = AuthFailureDelta {
                 source: IpAddr::from([192, 0, 2, 1]),
                 rule: Rule::BadRegistrations,
                 proven: 0,
                 unproven,
             };
-            let fact = AttackEvent::StrikesCounted(StrikesCounted { deltas: vec![delta] });
+            let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: vec![delta] });
             self.tickets += 1;
             let mut outputs = Vec::new();
             let observation = Observation { observed_at: Timestamp::ZERO, fact };
@@ -289,7 +289,7 @@ fn a_refused_observation_leaves_no_gap_before_the_next() {
     assert_eq!(again[0].1.origin.sequence, sent[0].1.origin.sequence);
     assert_eq!(
         again[0].1.body,
-        CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted { deltas: Vec::new() }))
+        CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }))
     );
     assert_eq!(world.observations.dropped(), 1, "and it is counted");
 }

@@ -504,8 +504,8 @@ mod tests {
         let built_at = Timestamp::from_seconds(9);
         check(CommandBody::ChooseGeoDatabase(GeoDatabaseChosen { file, built_at, by: Actor::System }));
         check(CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() });
-        let strikes = log_format::event::StrikesCounted { deltas: Vec::new() };
-        check(CommandBody::Observe(AttackEvent::StrikesCounted(strikes)));
+        let auth_failures = log_format::event::AuthFailuresCounted { deltas: Vec::new() };
+        check(CommandBody::Observe(AttackEvent::AuthFailuresCounted(auth_failures)));
         check(CommandBody::Observe(AttackEvent::Noted(NoteObserved {
             kind: NoteKind::RuleObserved,
             source,

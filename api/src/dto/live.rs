@@ -61,7 +61,7 @@ pub(crate) fn messages<'a>(
             }
             // Strikes are too many, and the `hosts` messages show hosts.
             Event::Attack(
-                AttackEvent::StrikesCounted(_)
+                AttackEvent::AuthFailuresCounted(_)
                 | AttackEvent::Noted(_)
                 | AttackEvent::KnownSourcesSeen(_)
                 | AttackEvent::PhonesSpared(_),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use log_format::event::{AttackEvent, Evidence, Rule, StrikeDelta, StrikesCounted};
+use log_format::event::{AttackEvent, Evidence, Rule, AuthFailureDelta, AuthFailuresCounted};
 use projections::decide::CommandBody;
 use serde_json::json;
 
@@ -13,14 +13,14 @@ use super::world::REGISTERED;
 #[tokio::test]
 async fn a_preview_lists_affected_customers_first() {
     let host = Host::start();
-    let strikes = |source| {
-        let delta = StrikeDelta { source, rule: Rule::BadRegistrations, proven: 6, unproven: 0 };
-        host.world.observe(CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted {
+    let auth_failures = |source| {
+        let delta = AuthFailureDelta { source, rule: Rule::BadRegistrations, proven: 6, unproven: 0 };
+        host.world.observe(CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
             deltas: vec![delta],
         })));
     };
-    strikes([192, 0, 2, 6].into());
-    strikes(REGISTERED);
+    auth_failures([192, 0, 2, 6].into());
+    auth_failures(REGISTERED);
     host.world.attack("192.0.2.10", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(60));
     let client = host.signed_in().await;

@@ -376,22 +376,22 @@ impl fmt::Display for Scope {
     }
 }
 
-/// Strikes of one interval, by source and rule; at most [`StrikesCounted::MAX_DELTAS`] of them.
+/// Strikes of one interval, by source and rule; at most [`AuthFailuresCounted::MAX_DELTAS`] of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StrikesCounted {
+pub struct AuthFailuresCounted {
     /// In order of source and rule.
-    pub deltas: Vec<StrikeDelta>,
+    pub deltas: Vec<AuthFailureDelta>,
 }
 
-impl StrikesCounted {
+impl AuthFailuresCounted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        for StrikeDelta { source, rule, proven, unproven } in &self.deltas {
+        for AuthFailureDelta { source, rule, proven, unproven } in &self.deltas {
             out.word("strikes", format_args!("{source}/{}/{proven}+{unproven}", rule.name()));
         }
     }
 }
 
-impl StrikesCounted {
+impl AuthFailuresCounted {
     /// Maximum deltas of one event: keeps the payload far below the codec's limit. Proven sources
     /// come first; the rest is only counted.
     pub const MAX_DELTAS: usize = 512;
@@ -399,7 +399,7 @@ impl StrikesCounted {
 
 /// What one source added to one rule's count since the last report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct StrikeDelta {
+pub struct AuthFailureDelta {
     /// The source.
     pub source: IpAddr,
     /// The rule.

@@ -182,7 +182,7 @@ events! {
         /// A rule was triggered.
         0x0101 Observed(AttackObserved), schema 4, Attack;
         /// Strikes below or above the threshold, batched.
-        0x0102 StrikesCounted(StrikesCounted), schema 3, Attack;
+        0x0102 AuthFailuresCounted(AuthFailuresCounted) as "StrikesCounted", schema 3, Attack;
         /// An observation worth reporting that is no attack.
         0x0103 Noted(NoteObserved), schema 2, Attack;
         /// Sources have working accounts or a trunk at telephone systems.

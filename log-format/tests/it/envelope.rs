@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, AttackKind, AttackObserved, Event, Evidence, Rule, Sanction, Scope, StrikeDelta,
-    StrikesCounted, Text,
+    AttackEvent, AttackKind, AttackObserved, Event, Evidence, Rule, Sanction, Scope, AuthFailureDelta,
+    AuthFailuresCounted, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -85,7 +85,7 @@ fn recorded() -> impl Strategy<Value = Recorded> {
 fn event() -> impl Strategy<Value = Event> {
     let samples = events::events().into_iter().chain(events::later_events());
     let samples: Vec<Event> = samples.map(|(_, event)| event).collect();
-    prop_oneof![prop::sample::select(samples), observed(), strikes()]
+    prop_oneof![prop::sample::select(samples), observed(), auth_failures()]
 }
 
 fn observed() -> impl Strategy<Value = Event> {
@@ -124,11 +124,11 @@ fn observed() -> impl Strategy<Value = Event> {
     )
 }
 
-fn strikes() -> impl Strategy<Value = Event> {
+fn auth_failures() -> impl Strategy<Value = Event> {
     let delta = (address(), prop::sample::select(Rule::ALL.to_vec()), any::<u32>(), any::<u32>())
-        .prop_map(|(source, rule, proven, unproven)| StrikeDelta { source, rule, proven, unproven });
-    prop::collection::vec(delta, 0..StrikesCounted::MAX_DELTAS)
-        .prop_map(|deltas| Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })))
+        .prop_map(|(source, rule, proven, unproven)| AuthFailureDelta { source, rule, proven, unproven });
+    prop::collection::vec(delta, 0..AuthFailuresCounted::MAX_DELTAS)
+        .prop_map(|deltas| Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })))
 }
 
 fn address() -> impl Strategy<Value = IpAddr> {

@@ -44,7 +44,7 @@ fn old_entries_have_a_name_and_automatic_ones_the_system() {
     let old = last_record(vec![vec![unblocked(1)]]).actor;
     assert_eq!((old.kind, old.name.as_str(), old.email), (WhoKind::Named, "ada@example.net", None));
     assert_eq!(last_record(vec![vec![expired(1)]]).actor.kind, WhoKind::System);
-    let attack = envelope(1, vec![StrikesCounted { deltas: Vec::new() }.into()]);
+    let attack = envelope(1, vec![AuthFailuresCounted { deltas: Vec::new() }.into()]);
     assert_eq!(Record::of(LogIndex::new(1), &attack, &Values::default(), &HostsView::default()), None);
 }
 

@@ -1,7 +1,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{AttackEvent, AttackKind, SettingChange, StrikeDelta, StrikesCounted};
+use log_format::event::{AttackEvent, AttackKind, SettingChange, AuthFailureDelta, AuthFailuresCounted};
 use log_format::ids::{HostId, Incarnation, OriginSequence};
 
 use super::*;
@@ -36,8 +36,8 @@ impl Log {
 
     fn guess(&mut self, source: &str, count: u32) {
         let source: IpAddr = source.parse().unwrap();
-        let delta = StrikeDelta { source, rule: Rule::BadRegistrations, proven: count, unproven: 0 };
-        self.submit(CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted {
+        let delta = AuthFailureDelta { source, rule: Rule::BadRegistrations, proven: count, unproven: 0 };
+        self.submit(CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
             deltas: vec![delta],
         })));
     }

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, Feature, HostEnrolled, HostEvent,
-    HostRole, MembershipEvent, StrikesCounted,
+    HostRole, MembershipEvent, AuthFailuresCounted,
 };
 use log_format::ids::{ChapterNumber, HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
@@ -24,7 +24,7 @@ use super::protection::endpoints::Endpoints;
 use super::protection::feeds::Feeds;
 use super::protection::precedence::{self, Border, Held};
 use super::protection::settings::Settings;
-use super::protection::strikes::Strikes;
+use super::protection::auth_failures::AuthFailures;
 use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, KnownSources, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
@@ -35,7 +35,8 @@ use crate::erasure::Erasure;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Model {
     pub(crate) addresses: Addresses,
-    pub(crate) strikes: Strikes,
+    #[serde(rename = "strikes")]
+    pub(crate) auth_failures: AuthFailures,
     pub(crate) settings: Settings,
     pub(crate) hosts: Hosts,
     pub(crate) join_tokens: JoinTokens,
@@ -130,15 +131,15 @@ impl Model {
                 Event::Compute(event) => {
                     // Else the next strike would end the unblock.
                     if let log_format::event::ComputeEvent::PartitionUnblocked(unblocked) = &**event {
-                        self.strikes.forget(unblocked.source);
+                        self.auth_failures.forget(unblocked.source);
                     }
                 }
                 // A note blocks no address, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
-                Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas })) => {
+                Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })) => {
                     let times = (*observed_at, at);
                     let sums = denylist::countable(&self.addresses, deltas, envelope.origin.host, times);
-                    self.strikes.add(sums, at);
+                    self.auth_failures.add(sums, at);
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
@@ -177,13 +178,13 @@ impl Model {
             }
             DenylistEvent::AddressReleased(event) => {
                 self.addresses.release(event, at);
-                self.strikes.forget(event.source); // Else the next strike would block it again.
+                self.auth_failures.forget(event.source); // Else the next strike would block it again.
             }
             DenylistEvent::AddressDenied(event) => self.addresses.deny(event, at),
             DenylistEvent::AddressAllowed(event) => self.addresses.allow(event),
             DenylistEvent::AddressDelisted(event) => {
                 let fresh = self.addresses.delist(event, at);
-                fresh.into_iter().for_each(|source| self.strikes.forget(source));
+                fresh.into_iter().for_each(|source| self.auth_failures.forget(source));
             }
         }
     }
@@ -200,7 +201,7 @@ impl Model {
         self.chapters.evolve(event, at);
         let ChapterEvent::Erased(cut) = event else { return };
         // A host that folds the log without the erased strikes must get the same state.
-        self.strikes.forget_old(at);
+        self.auth_failures.forget_old(at);
         if Feature::Expiry.is_in(self.level) {
             let until = self.chapters.get(cut.chapter).map(|held| held.cut_at).unwrap_or_default();
             self.forget_attackers(Erasure { last: cut.last, until });
@@ -209,7 +210,7 @@ impl Model {
 
     /// Removes attack data from a state of the time before its erasure.
     pub(crate) fn erase(&mut self, erasure: Erasure) {
-        self.strikes = Strikes::default();
+        self.auth_failures = AuthFailures::default();
         self.known_sources.erase_upto(erasure.last);
         self.forget_attackers(erasure);
     }
@@ -446,14 +447,14 @@ impl Model {
 
     /// Entries that were dropped because a limit was reached.
     pub fn overflows(&self) -> Overflows {
-        Overflows { blocks_evicted: self.addresses.blocks.evicted(), sources_evicted: self.strikes.evicted() }
+        Overflows { blocks_evicted: self.addresses.blocks.evicted(), sources_evicted: self.auth_failures.evicted() }
     }
 
     /// Adds the state's canonical bytes.
     pub(crate) fn digest_into(&self, out: &mut CanonicalHasher) {
         let Self {
             addresses,
-            strikes,
+            auth_failures,
             settings,
             hosts,
             join_tokens,
@@ -475,7 +476,7 @@ impl Model {
             last_accepted_at,
         } = self;
         addresses.put(out);
-        strikes.put(out);
+        auth_failures.put(out);
         settings.put(out);
         hosts.put(out);
         join_tokens.put(out);

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressList, AttackEvent, AttackKind, AttackObserved, DenylistEvent, Event, Evidence, HostRole,
-    Rule, Sanction, Scope, SpoolDropped, StrikeDelta, StrikesCounted, Text,
+    Rule, Sanction, Scope, SpoolDropped, AuthFailureDelta, AuthFailuresCounted, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, JoinTokenId, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -124,24 +124,24 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
 }
 
 #[test]
-fn a_report_of_too_many_strikes_is_cut_and_expiry_goes_in_steps() {
+fn a_report_of_too_many_auth_failures_is_cut_and_expiry_goes_in_steps() {
     let mut model = Model::default();
     let delta = |number: u16| {
         let [high, low] = number.to_be_bytes();
         let source = IpAddr::from([10, 9, high, low]);
-        StrikeDelta { source, rule: Rule::BadRegistrations, proven: 10, unproven: 0 }
+        AuthFailureDelta { source, rule: Rule::BadRegistrations, proven: 10, unproven: 0 }
     };
     let report = |range: std::ops::Range<u16>| {
-        CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted {
+        CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
             deltas: range.map(delta).collect(),
         }))
     };
     let events = take(&mut model, 1, report(0..600)).unwrap();
-    let Some(Event::Attack(AttackEvent::StrikesCounted(counted))) = events.first() else {
+    let Some(Event::Attack(AttackEvent::AuthFailuresCounted(counted))) = events.first() else {
         panic!("the fact comes first");
     };
-    assert_eq!(counted.deltas.len(), StrikesCounted::MAX_DELTAS);
-    assert_eq!(events.len(), 1 + StrikesCounted::MAX_DELTAS, "and a block for each");
+    assert_eq!(counted.deltas.len(), AuthFailuresCounted::MAX_DELTAS);
+    assert_eq!(events.len(), 1 + AuthFailuresCounted::MAX_DELTAS, "and a block for each");
     take(&mut model, 2, report(1_000..1_100)).unwrap();
     let far = Timestamp::from_seconds(1_000_000);
     let expire = |model: &Model| decide(model, &command(9, CommandBody::ExpireBlocks), far);

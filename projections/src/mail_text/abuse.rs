@@ -26,7 +26,7 @@ impl Writer<'_> {
             AttackEvent::Observed(attack) => {
                 (self.password_guessing_mail(entry, attack), Abuse::Guessing, attack.source)
             }
-            AttackEvent::StrikesCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => {
+            AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => {
                 return None;
             }
         };

@@ -11,7 +11,7 @@ use log_format::event::{
     JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, ProtectionTested,
     ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded,
     SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved,
-    KnownSourcesSeen, StrikesCounted, TailLossAccepted, TestOutcome,
+    KnownSourcesSeen, AuthFailuresCounted, TailLossAccepted, TestOutcome,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -252,17 +252,17 @@ fn attack(event: &AttackEvent) -> String {
                 evidence.name()
             )
         }
-        AttackEvent::StrikesCounted(StrikesCounted { deltas }) => {
-            let sum = |count: fn(&log_format::event::StrikeDelta) -> u32| {
+        AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas }) => {
+            let sum = |count: fn(&log_format::event::AuthFailureDelta) -> u32| {
                 deltas.iter().map(|delta| u64::from(count(delta))).sum::<u64>()
             };
-            let strikes = sum(|delta| delta.proven).saturating_add(sum(|delta| delta.unproven));
+            let auth_failures = sum(|delta| delta.proven).saturating_add(sum(|delta| delta.unproven));
             match deltas.as_slice() {
-                [one] => format!("{} had {}.", one.source, counted(strikes, "rejected password")),
+                [one] => format!("{} had {}.", one.source, counted(auth_failures, "rejected password")),
                 many => format!(
                     "{} addresses had {} together.",
                     many.len(),
-                    counted(strikes, "rejected password")
+                    counted(auth_failures, "rejected password")
                 ),
             }
         }

@@ -173,7 +173,7 @@ impl ReadModels {
                 let (host, observed_at) = (envelope.origin.host, *observed_at);
                 self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
             }
-            Event::Attack(AttackEvent::StrikesCounted(_)) => {} // Not yet an attack.
+            Event::Attack(AttackEvent::AuthFailuresCounted(_)) => {} // Not yet an attack.
             Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());

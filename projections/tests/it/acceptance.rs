@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use log_format::event::{AddressList, DenylistEvent, Event, Evidence, Sanction};
 use projections::decide::Verdict;
 
-use crate::world::{World, attack, list, strikes};
+use crate::world::{World, attack, list, auth_failures};
 
 const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
 
@@ -16,7 +16,7 @@ fn case_6_nine_a_minute_at_each_of_four_hosts_are_one_attacker_within_the_first_
     let blocked = (0..9).find_map(|_| {
         world.pass(6);
         (1..=4).find_map(|host| {
-            let events = world.observe(host, strikes(ATTACKER, 1, 0));
+            let events = world.observe(host, auth_failures(ATTACKER, 1, 0));
             events.into_iter().find_map(|event| {
                 let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else { return None };
                 Some(blocked)
@@ -34,7 +34,7 @@ fn case_6_nine_a_minute_at_one_host_are_none() {
     let mut world = World::new();
     for _ in 0..30 {
         world.pass(7);
-        world.observe(1, strikes(ATTACKER, 1, 0));
+        world.observe(1, auth_failures(ATTACKER, 1, 0));
     }
     assert_eq!(world.model.verdict(ATTACKER, world.now), Verdict::Free);
 }
@@ -45,7 +45,7 @@ fn case_12_who_is_allowed_stays_reachable_whatever_is_said_of_it() {
     world.submit(list(AddressList::Allow, "203.0.113.66/32".parse().unwrap(), None, b"")).unwrap();
     for _ in 0..5 {
         world.observe(1, attack(ATTACKER, Evidence::Proven, Sanction::Block));
-        world.observe(2, strikes(ATTACKER, 20, 0));
+        world.observe(2, auth_failures(ATTACKER, 20, 0));
     }
     world.submit(list(AddressList::Deny, "203.0.113.0/24".parse().unwrap(), None, b"")).unwrap();
     assert!(matches!(world.model.verdict(ATTACKER, world.now), Verdict::Allowed { .. }));

@@ -10,7 +10,7 @@ use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::{AtSystem, changes_of, desired};
 use projections::read::{LocalFacts, PartitionView};
 
-use crate::world::{THIS, World, attack, list, replay, strikes};
+use crate::world::{THIS, World, attack, list, replay, auth_failures};
 
 const OFFICE: &str = "203.0.113.7";
 const PBX1: &str = "10.1.35.1";
@@ -156,7 +156,7 @@ fn repeats_at_one_system_last_longer_and_never_for_good() {
 fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
     let mut world = world();
     world.works(OFFICE, PBX1);
-    assert_eq!(world.observe(1, strikes(ip(OFFICE), 50, 0)).len(), 1);
+    assert_eq!(world.observe(1, auth_failures(ip(OFFICE), 50, 0)).len(), 1);
     assert_eq!(world.guess(OFFICE, PBX1, Scope::Address), None, "its phones there are not known");
     let change = changes_of(&world.log.last().unwrap().1, &world.model, THIS);
     assert!(change.overruled.contains(&ip(OFFICE)));

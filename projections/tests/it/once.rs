@@ -11,7 +11,7 @@ use projections::decide::{
     Refusal, Rejection, block_id, decide,
 };
 
-use crate::world::{World, attack, list, replay, strikes};
+use crate::world::{World, attack, list, replay, auth_failures};
 
 fn source(last: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, last])
@@ -133,14 +133,14 @@ fn a_command_that_changed_nothing_is_remembered_too() {
 fn observations_are_remembered_by_one_number_per_incarnation() {
     let mut world = World::new();
     for _ in 0..3 {
-        world.observe(7, strikes(source(1), 4, 0));
+        world.observe(7, auth_failures(source(1), 4, 0));
     }
     assert_eq!(world.model.acknowledged(HostId::new(7), Incarnation::new(1)), OriginSequence::new(3));
     for command in &world.commands {
         let index = LogIndex::new(3);
         assert_eq!(decide(&world.model, command, world.now), Ok(Decision::AlreadyApplied { index }));
     }
-    let mut other = world.command(7, 1, strikes(source(1), 1, 0));
+    let mut other = world.command(7, 1, auth_failures(source(1), 1, 0));
     other.origin.incarnation = Incarnation::new(2);
     assert!(matches!(decide(&world.model, &other, world.now), Ok(Decision::Events(_))));
 }

@@ -26,7 +26,7 @@ use projections::read::{
 use projections::state_hash;
 use proptest::prelude::*;
 
-use crate::world::{THIS, World, attack, replay, strikes};
+use crate::world::{THIS, World, attack, replay, auth_failures};
 
 /// Few addresses, so that commands meet: some never blocked, some of the hosts, one in three
 /// spellings.
@@ -168,7 +168,7 @@ fn a_step() -> impl Strategy<Value = Step> {
         3 => (1..4_u64, an_attack()).prop_map(|(host, body)| Step::Observe(host, body)),
         1 => (1..4_u64, a_note()).prop_map(|(host, body)| Step::Observe(host, body)),
         2 => (1..4_u64, report).prop_map(|(host, (source, proven, unproven))| {
-            Step::Observe(host, strikes(source, proven, unproven))
+            Step::Observe(host, auth_failures(source, proven, unproven))
         }),
     ]
 }
@@ -446,9 +446,9 @@ proptest! {
                     let evidence = Evidence::Unproven;
                     Step::Observe(host, CommandBody::Observe(AttackEvent::Observed(AttackObserved { evidence, ..observed })))
                 }
-                Step::Observe(host, CommandBody::Observe(AttackEvent::StrikesCounted(mut counted))) => {
+                Step::Observe(host, CommandBody::Observe(AttackEvent::AuthFailuresCounted(mut counted))) => {
                     counted.deltas.iter_mut().for_each(|delta| delta.proven = 0);
-                    Step::Observe(host, CommandBody::Observe(AttackEvent::StrikesCounted(counted)))
+                    Step::Observe(host, CommandBody::Observe(AttackEvent::AuthFailuresCounted(counted)))
                 }
                 step @ (Step::Pass(_) | Step::Submit(_) | Step::Observe(..)) => step,
             };

@@ -11,7 +11,7 @@ use projections::decide::{CommandBody, Verdict};
 use projections::plan::firewall::{FirewallPlan, desired};
 use projections::read::Reason;
 
-use crate::world::{THIS, World, attack, list, replay, strikes};
+use crate::world::{THIS, World, attack, list, replay, auth_failures};
 
 /// Few addresses and many networks around them, so that rules overlap.
 const ADDRESSES: [&str; 6] =
@@ -226,13 +226,13 @@ fn a_released_address_is_a_new_one() {
         submit(&mut world, CommandBody::ExpireBlocks);
     }
     world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
-    world.observe(2, strikes(source, 9, 0));
+    world.observe(2, auth_failures(source, 9, 0));
     submit(&mut world, CommandBody::UnblockAddress { source, allow_seconds: None });
     // Strikes that other hosts saw before are still on their way, and nine more are not too many.
     world.pass(1);
-    world.observe(2, strikes(source, 500, 0));
+    world.observe(2, auth_failures(source, 500, 0));
     world.pass(2);
-    world.observe(3, strikes(source, 9, 0));
+    world.observe(3, auth_failures(source, 9, 0));
     assert_eq!(world.model.verdict(source, world.now), Verdict::Free);
     let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
     let (strike, seconds) = blocked(&world, &events).expect("its second wave is blocked");

@@ -17,7 +17,7 @@ use projections::decide::{
 use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired, difference};
 use projections::read::Reason;
 
-use crate::world::{THIS, World, administrator, attack, strikes};
+use crate::world::{THIS, World, administrator, attack, auth_failures};
 
 /// Runs a scenario: keeps comments and commands, and writes the actual results.
 pub(crate) fn tell(story: &str) -> String {
@@ -54,11 +54,11 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
             ruling(world, address(source), port)
         }
         ["strikes", host, source, proven, unproven] => {
-            let body = strikes(source.parse().unwrap(), proven.parse().unwrap(), unproven.parse().unwrap());
+            let body = auth_failures(source.parse().unwrap(), proven.parse().unwrap(), unproven.parse().unwrap());
             render(world, &world_observe(host.parse().unwrap(), body))
         }
         ["late-strikes", host, source, proven, late] => {
-            let body = strikes(source.parse().unwrap(), proven.parse().unwrap(), 0);
+            let body = auth_failures(source.parse().unwrap(), proven.parse().unwrap(), 0);
             let mut step = world_observe(host.parse().unwrap(), body);
             step.late_seconds = late.parse().unwrap();
             render(world, &step)
@@ -300,7 +300,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         Event::Attack(AttackEvent::Observed(seen)) => {
             format!("observed {} {}", seen.source, seen.evidence.name())
         }
-        Event::Attack(AttackEvent::StrikesCounted(counted)) => {
+        Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
             let deltas = counted.deltas.iter();
             let deltas: Vec<String> =
                 deltas.map(|delta| format!("{} {}+{}", delta.source, delta.proven, delta.unproven)).collect();

@@ -192,7 +192,7 @@ fn a_released_block_is_not_among_the_latest() {
 #[test]
 fn a_sum_over_hosts_has_no_victim() {
     let mut world = World::new();
-    world.observe(1, crate::world::strikes(source(1), 10, 0));
+    world.observe(1, crate::world::auth_failures(source(1), 10, 0));
     let row = world.views.denylist.rows(world.now).next().unwrap();
     let projections::read::Reason::Attack(reason) = row.reason else { panic!("{row:?}") };
     assert_eq!(reason.victim, None);

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Event, Evidence, Kind, Rule, Sanction,
-    Scope, StrikeDelta, StrikesCounted, Text,
+    Scope, AuthFailureDelta, AuthFailuresCounted, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -165,9 +165,9 @@ pub(crate) fn attack(source: IpAddr, evidence: Evidence, sanction: Sanction) -> 
     }))
 }
 
-pub(crate) fn strikes(source: IpAddr, proven: u32, unproven: u32) -> CommandBody {
+pub(crate) fn auth_failures(source: IpAddr, proven: u32, unproven: u32) -> CommandBody {
     let rule = Rule::BadRegistrations;
-    CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted {
-        deltas: vec![StrikeDelta { source, rule, proven, unproven }],
+    CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+        deltas: vec![AuthFailureDelta { source, rule, proven, unproven }],
     }))
 }

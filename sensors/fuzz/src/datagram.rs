@@ -62,7 +62,7 @@ impl Shown {
         let Statistics { sip_messages, malformed, not_sip, keepalives, .. } = *statistics;
         assert_eq!(sip_messages + malformed + not_sip + keepalives, self.datagrams, "each is one of four");
         assert!(statistics.sources <= 32, "there are 32 clients");
-        assert!(statistics.strikes <= sip_messages && statistics.enumerations <= sip_messages);
+        assert!(statistics.auth_failures <= sip_messages && statistics.enumerations <= sip_messages);
         assert!(findings.len() as u64 <= self.datagrams * MOST_FINDINGS, "{} findings", findings.len());
     }
 }

@@ -167,7 +167,7 @@ pub(crate) enum AttemptOutcome {
     /// The request got past the victim's check, if there was one.
     Passed,
     /// The credentials were rejected.
-    Strike(Strength, Ambiguity),
+    AuthFailure(Strength, Ambiguity),
 }
 
 /// Weight of a strike.
@@ -229,14 +229,14 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
         }
         _ => return AttemptOutcome::Neutral,
     };
-    AttemptOutcome::Strike(attempt.strength(), ambiguity)
+    AttemptOutcome::AuthFailure(attempt.strength(), ambiguity)
 }
 
 #[cfg(test)]
 mod tests {
     use AttackKind::{Invite, Options, Other, Register};
     use CredentialState::{Echoed, Shared, Unknown};
-    use AttemptOutcome::{Neutral, Passed, Strike, Success};
+    use AttemptOutcome::{Neutral, Passed, AuthFailure, Success};
     use Strength::{Proven, Unproven};
 
     use super::*;
@@ -271,19 +271,19 @@ mod tests {
     #[test]
     fn responses_are_judged_as_the_truth_table_says() {
         for (kind, credentials, statuses, expected) in [
-            (Register, Echoed, &[401, 407, 403, 404, 604][..], Strike(Proven, Ambiguity::None)),
-            (Register, Shared, &[401, 407, 403], Strike(Unproven, Ambiguity::None)),
-            (Register, Unknown, &[401, 407], Strike(Unproven, Ambiguity::OldNonce)),
-            (Register, Unknown, &[403, 404, 604], Strike(Unproven, Ambiguity::None)),
+            (Register, Echoed, &[401, 407, 403, 404, 604][..], AuthFailure(Proven, Ambiguity::None)),
+            (Register, Shared, &[401, 407, 403], AuthFailure(Unproven, Ambiguity::None)),
+            (Register, Unknown, &[401, 407], AuthFailure(Unproven, Ambiguity::OldNonce)),
+            (Register, Unknown, &[403, 404, 604], AuthFailure(Unproven, Ambiguity::None)),
             (Register, Unknown, &[200, 202], Success),
             (Register, Echoed, &[302, 400, 420, 423, 480, 486, 500, 503, 603], Neutral),
-            (Invite, Echoed, &[401, 407], Strike(Proven, Ambiguity::None)),
-            (Invite, Echoed, &[403], Strike(Proven, Ambiguity::Call)),
+            (Invite, Echoed, &[401, 407], AuthFailure(Proven, Ambiguity::None)),
+            (Invite, Echoed, &[403], AuthFailure(Proven, Ambiguity::Call)),
             (Invite, Echoed, &[200], Success),
             (Invite, Echoed, &[302, 404, 480, 486, 487, 603], Passed),
             (Invite, Echoed, &[400, 405, 420, 481, 483, 500], Neutral),
             (Invite, Unknown, &[200], Passed),
-            (Other, Unknown, &[401], Strike(Unproven, Ambiguity::OldNonce)),
+            (Other, Unknown, &[401], AuthFailure(Unproven, Ambiguity::OldNonce)),
             (Options, Echoed, &[200], Passed),
         ] {
             for status in statuses {
@@ -295,12 +295,12 @@ mod tests {
     #[test]
     fn nothing_that_the_sender_chooses_makes_a_rejection_neutral() {
         let call = attempt(Invite, Echoed);
-        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), Strike(Proven, Ambiguity::Call));
+        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), AuthFailure(Proven, Ambiguity::Call));
         let with = |realms| judged(Attempt { realms, ..call }, 407);
-        assert_eq!(with(Realms::of(2)), Strike(Proven, Ambiguity::OtherRealm));
-        assert_eq!(with(Realms::of(2).and(1)), Strike(Proven, Ambiguity::None));
-        assert_eq!(with(Realms::of(1).and(2).and(1)), Strike(Proven, Ambiguity::None));
-        assert_eq!(with(Realms::of(2).and(3).and(4)), Strike(Proven, Ambiguity::None));
+        assert_eq!(with(Realms::of(2)), AuthFailure(Proven, Ambiguity::OtherRealm));
+        assert_eq!(with(Realms::of(2).and(1)), AuthFailure(Proven, Ambiguity::None));
+        assert_eq!(with(Realms::of(1).and(2).and(1)), AuthFailure(Proven, Ambiguity::None));
+        assert_eq!(with(Realms::of(2).and(3).and(4)), AuthFailure(Proven, Ambiguity::None));
         assert_eq!(judge(&call, Answer { status: 407, is_stale: true }, || 1), Neutral, "the server says so");
     }
 
@@ -310,7 +310,7 @@ mod tests {
         for status in [400, 500, 503, 603] {
             assert_eq!(
                 [Register, Invite].map(|kind| watched(kind, status)),
-                [Strike(Proven, Ambiguity::Unsaid); 2]
+                [AuthFailure(Proven, Ambiguity::Unsaid); 2]
             );
         }
         assert_eq!([302, 423].map(|status| watched(Register, status)), [Neutral; 2]);

@@ -14,7 +14,7 @@ use super::crowds::TOGETHER;
 use super::deltas::{Deltas, Rejection};
 use super::meter::Sliding;
 use super::office::Port;
-use super::strikes::{Pace, Span, Strike, Striker};
+use super::auth_failures::{Pace, Span, AuthFailure, Striker};
 use super::{Ambiguity, Strength, Subject};
 use crate::keyed::Key;
 use crate::policy::{Policy, SystemRules};
@@ -109,10 +109,10 @@ impl BadRegistrations {
     }
 
     /// Counts a strike of a source at a victim.
-    pub(crate) fn strike(
+    pub(crate) fn auth_failure(
         &mut self,
         (source, victim): (IpAddr, IpAddr),
-        (strike, facts): (Strike, SourceFacts),
+        (auth_failure, facts): (AuthFailure, SourceFacts),
         is_on: impl Fn(Rule) -> bool,
     ) -> Option<Outcome> {
         let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
@@ -121,20 +121,20 @@ impl BadRegistrations {
         let striker = if facts.is_known {
             &mut self.known_at((source, victim), facts)?.striker
         } else {
-            self.unknown_source(source, strike.strength)?
+            self.unknown_source(source, auth_failure.strength)?
         };
-        let added = striker.add(strike, (room as usize, facts.is_known));
-        let (strike, is_new) = (added.unwrap_or(strike), added.is_some());
+        let added = striker.add(auth_failure, (room as usize, facts.is_known));
+        let (auth_failure, is_new) = (added.unwrap_or(auth_failure), added.is_some());
         striker.note_host(source);
         if is_new && facts.may_have_valid_nonce {
             striker.note_valid_nonce();
         }
-        let budget_check = BudgetCheck { striker, strike, limits, facts };
-        let (triggered, pace) = (budget_check.weigh(&is_on), striker.pace(strike.account));
+        let budget_check = BudgetCheck { striker, auth_failure, limits, facts };
+        let (triggered, pace) = (budget_check.weigh(&is_on), striker.pace(auth_failure.account));
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
         let closes_stale_ports =
             !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
-        let others = striker.recent().filter(|it| closes_stale_ports && it.port != strike.port && !it.may_pass());
+        let others = striker.recent().filter(|it| closes_stale_ports && it.port != auth_failure.port && !it.may_pass());
         let mut outcome = Outcome {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
@@ -142,8 +142,8 @@ impl BadRegistrations {
             waits: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
             may_be_forged: recent.is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
-            failures: striker.sum(ALL, Span::Day, strike.at).all(),
-            are_first: striker.recent().all(|strike| !strike.is_repeated()),
+            failures: striker.sum(ALL, Span::Day, auth_failure.at).all(),
+            are_first: striker.recent().all(|auth_failure| !auth_failure.is_repeated()),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),
         };
         // The leader's sum and the budgets of networks block whole addresses, so they get only
@@ -151,21 +151,21 @@ impl BadRegistrations {
         if facts.is_known || !is_new || outcome.waits || budget_check.are_stale_devices(Span::Minute) {
             return Some(outcome);
         }
-        let is_doubtful = matches!(strike.ambiguity, Ambiguity::Unsaid | Ambiguity::Barred)
-            || (strike.ambiguity != Ambiguity::None && !strike.is_repeated());
-        let strength = if is_doubtful { Strength::Weak } else { strike.strength };
+        let is_doubtful = matches!(auth_failure.ambiguity, Ambiguity::Unsaid | Ambiguity::Barred)
+            || (auth_failure.ambiguity != Ambiguity::None && !auth_failure.is_repeated());
+        let strength = if is_doubtful { Strength::Weak } else { auth_failure.strength };
         if self.is_shared {
-            self.deltas.push(Rejection { source, message: strike.message, strength }, victim, strike.at);
+            self.deltas.push(Rejection { source, message: auth_failure.message, strength }, victim, auth_failure.at);
         }
-        if source.is_ipv6() && triggered.is_none() && strike.strength == Strength::Proven && !strike.is_step()
+        if source.is_ipv6() && triggered.is_none() && auth_failure.strength == Strength::Proven && !auth_failure.is_step()
         {
-            outcome.triggered = self.strike_networks(source, limits, strike.at).filter(|it| is_on(it.rule));
+            outcome.triggered = self.auth_failure_networks(source, limits, auth_failure.at).filter(|it| is_on(it.rule));
         }
         Some(outcome)
     }
 
     /// Counts a strike for the networks around its source, up to the first whose budget is used up.
-    fn strike_networks(&mut self, source: IpAddr, limits: Limits, now: Timestamp) -> Option<Triggered> {
+    fn auth_failure_networks(&mut self, source: IpAddr, limits: Limits, now: Timestamp) -> Option<Triggered> {
         NETWORKS.into_iter().find_map(|(length, factor)| {
             let sums = self.networks.entry((Subject::around(source, length), length))?;
             let counts = sums.iter_mut().zip(limits.rules()).filter_map(|(sum, (rule, span, limit))| {

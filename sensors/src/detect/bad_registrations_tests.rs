@@ -32,8 +32,8 @@ fn at(milliseconds: u64) -> Timestamp {
 }
 
 /// A proven wrong password from port 5060.
-fn wrong(account: u64, milliseconds: u64) -> Strike {
-    Strike {
+fn wrong(account: u64, milliseconds: u64) -> AuthFailure {
+    AuthFailure {
         at: at(milliseconds),
         account: account as u32,
         users: account as u32,
@@ -49,16 +49,16 @@ fn wrong(account: u64, milliseconds: u64) -> Strike {
     }
 }
 
-fn outcome(rule: &mut BadRegistrations, strike: Strike, facts: SourceFacts) -> Outcome {
-    rule.strike((SOURCE, VICTIM), (strike, facts), |_| true).unwrap()
+fn outcome(rule: &mut BadRegistrations, auth_failure: AuthFailure, facts: SourceFacts) -> Outcome {
+    rule.auth_failure((SOURCE, VICTIM), (auth_failure, facts), |_| true).unwrap()
 }
 
 /// Plays strikes. Returns each verdict that does not wait and differs from all before it, with the
 /// number of its strike from 1.
-fn verdicts(facts: SourceFacts, strikes: impl IntoIterator<Item = Strike>) -> Vec<(u32, Triggered)> {
+fn verdicts(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Triggered)> {
     let (mut rule, mut all) = (rule(), Vec::<(u32, Triggered)>::new());
-    for (strike, number) in strikes.into_iter().zip(1..) {
-        let outcome = outcome(&mut rule, strike, facts);
+    for (auth_failure, number) in auth_failures.into_iter().zip(1..) {
+        let outcome = outcome(&mut rule, auth_failure, facts);
         let kind = |triggered: &Triggered| (triggered.scope, triggered.evidence, triggered.most);
         let is_new =
             |new: &Triggered| !outcome.waits && all.iter().all(|(_, known)| kind(known) != kind(new));
@@ -68,25 +68,25 @@ fn verdicts(facts: SourceFacts, strikes: impl IntoIterator<Item = Strike>) -> Ve
 }
 
 /// The same as what is dropped; `None` if the attack is only reported.
-fn drops(facts: SourceFacts, strikes: impl IntoIterator<Item = Strike>) -> Vec<(u32, Option<Scope>)> {
+fn drops(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Option<Scope>)> {
     let dropped = |triggered: Triggered| (triggered.most != Sanction::Observe).then_some(triggered.scope);
-    verdicts(facts, strikes).into_iter().map(|(number, triggered)| (number, dropped(triggered))).collect()
+    verdicts(facts, auth_failures).into_iter().map(|(number, triggered)| (number, dropped(triggered))).collect()
 }
 
 /// The evidence of strikes of these strengths, a second apart.
 fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
-    let strikes =
-        strengths.iter().zip(0..).map(|(kind, iteration)| Strike { strength: *kind, ..wrong(1, iteration * 1_000) });
-    verdicts(UNKNOWN_SOURCE, strikes).into_iter().map(|(number, triggered)| (number, triggered.evidence)).collect()
+    let auth_failures =
+        strengths.iter().zip(0..).map(|(kind, iteration)| AuthFailure { strength: *kind, ..wrong(1, iteration * 1_000) });
+    verdicts(UNKNOWN_SOURCE, auth_failures).into_iter().map(|(number, triggered)| (number, triggered.evidence)).collect()
 }
 
 /// Quick guesses at one account, each from a new port.
-fn from_new_ports(count: u16) -> impl Iterator<Item = Strike> {
-    (0..count).map(|iteration| Strike { port: 30_000 + iteration, ..wrong(1, iteration.into()) })
+fn from_new_ports(count: u16) -> impl Iterator<Item = AuthFailure> {
+    (0..count).map(|iteration| AuthFailure { port: 30_000 + iteration, ..wrong(1, iteration.into()) })
 }
 
 #[test]
-fn the_tenth_strike_triggers_and_weak_ones_count_half() {
+fn the_tenth_auth_failure_triggers_and_weak_ones_count_half() {
     assert_eq!(evidences(&[Strength::Proven; 30]), [(10, Evidence::Proven)]);
     assert_eq!(evidences(&[Strength::Weak; 25]), [(20, Evidence::Unproven)]);
 }
@@ -98,13 +98,13 @@ fn proof_upgrades_an_unproven_verdict() {
 }
 
 #[test]
-fn a_few_replayed_proofs_among_forged_strikes_prove_nothing() {
+fn a_few_replayed_proofs_among_forged_auth_failures_prove_nothing() {
     let strengths = [Strength::Unproven, Strength::Unproven, Strength::Proven].repeat(20);
     assert_eq!(evidences(&strengths), [(10, Evidence::Unproven)]);
 }
 
 #[test]
-fn strikes_older_than_a_minute_do_not_count() {
+fn auth_failures_older_than_a_minute_do_not_count() {
     for (gap, expected) in [(6_667, None), (6_666, Some(Rule::BadRegistrations))] {
         let triggered = verdicts(UNKNOWN_SOURCE, (0..29).map(|number| wrong(1, number * gap)));
         assert_eq!(triggered.first().map(|(_, triggered)| triggered.rule), expected, "every {gap} ms");
@@ -130,8 +130,8 @@ fn forged_sources_evict_no_proven_one() {
     let mut rule = rule();
     (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
     for number in 0..(UNPROVEN_CAPACITY as u32 + 1_000) {
-        let forged = Strike { strength: Strength::Unproven, ..wrong(1, 20) };
-        rule.strike((Ipv4Addr::from_bits(number).into(), VICTIM), (forged, UNKNOWN_SOURCE), |_| true);
+        let forged = AuthFailure { strength: Strength::Unproven, ..wrong(1, 20) };
+        rule.auth_failure((Ipv4Addr::from_bits(number).into(), VICTIM), (forged, UNKNOWN_SOURCE), |_| true);
     }
     assert_eq!((rule.sources(), rule.evicted()), (UNPROVEN_CAPACITY + 1, 1_000));
     assert!(outcome(&mut rule, wrong(1, 21), UNKNOWN_SOURCE).triggered.is_some());
@@ -140,10 +140,10 @@ fn forged_sources_evict_no_proven_one() {
 /// Plays 200 strikes with this gap in seconds. Returns the first that triggers a rule.
 fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
     // Uneven, like the pauses of a tool.
-    let strikes =
+    let auth_failures =
         (0..200).map(|number| wrong(number % accounts, number * gap * 1_000 + number % 2 * gap * 700));
-    let strikes = strikes.map(|strike| Strike { is_in_use, ..strike });
-    verdicts(UNKNOWN_SOURCE, strikes).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
+    let auth_failures = auth_failures.map(|auth_failure| AuthFailure { is_in_use, ..auth_failure });
+    verdicts(UNKNOWN_SOURCE, auth_failures).first().map(|(number, triggered)| (*number, triggered.rule, triggered.scope))
 }
 
 #[test]
@@ -157,17 +157,17 @@ fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
 
 #[test]
 fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
-    let strikes = || (0..60).map(|number| wrong(1, number * 30_000));
-    assert_eq!(drops(UNKNOWN_SOURCE, strikes()), [(30, Some(Scope::AddressPort(5060)))]);
+    let auth_failures = || (0..60).map(|number| wrong(1, number * 30_000));
+    assert_eq!(drops(UNKNOWN_SOURCE, auth_failures()), [(30, Some(Scope::AddressPort(5060)))]);
     let mut rule = rule();
-    assert_eq!(strikes().position(|strike| outcome(&mut rule, strike, UNKNOWN_SOURCE).is_stale), Some(4));
+    assert_eq!(auth_failures().position(|auth_failure| outcome(&mut rule, auth_failure, UNKNOWN_SOURCE).is_stale), Some(4));
     assert_eq!(rule.drain(at(10_000_000)).len(), 1);
 }
 
 #[test]
 fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
     let port = |port| Some(Scope::AddressPort(port));
-    let ten_each = (0..50).map(|iteration| Strike { port: 1 + iteration / 10, ..wrong(1, iteration.into()) });
+    let ten_each = (0..50).map(|iteration| AuthFailure { port: 1 + iteration / 10, ..wrong(1, iteration.into()) });
     let expected = [(10, port(1)), (20, port(2)), (30, port(3)), (40, port(4)), (50, Some(Scope::Address))];
     assert_eq!(drops(known(Port::Idle), ten_each), expected);
     let at_one = |port| drops(known(port), (0..400).map(|iteration| wrong(1, iteration)));
@@ -182,7 +182,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
         let mut rule = rule();
         (1..600).find_map(|iteration| {
             let source = std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(iteration), 0, 0, 0, 1).into();
-            let outcome = rule.strike((source, VICTIM), (wrong(1, iteration.into()), UNKNOWN_SOURCE), |_| true);
+            let outcome = rule.auth_failure((source, VICTIM), (wrong(1, iteration.into()), UNKNOWN_SOURCE), |_| true);
             outcome.unwrap().triggered.map(|triggered| (iteration, triggered.scope))
         })
     };
@@ -191,16 +191,16 @@ fn the_networks_of_one_customer_share_larger_budgets() {
 }
 
 #[test]
-fn unproven_strikes_drop_no_source_with_known_source_and_hide_no_proven_ones() {
-    let forged = |strike| Strike { strength: Strength::Unproven, ..strike };
+fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_ones() {
+    let forged = |auth_failure| AuthFailure { strength: Strength::Unproven, ..auth_failure };
     assert_eq!(drops(known(Port::Idle), from_new_ports(400).map(forged)), [(50, None)]);
     let mixed =
-        from_new_ports(2_000).map(|strike| if strike.port % 20 == 19 { strike } else { forged(strike) });
+        from_new_ports(2_000).map(|auth_failure| if auth_failure.port % 20 == 19 { auth_failure } else { forged(auth_failure) });
     assert_eq!(drops(known(Port::Idle), mixed).last(), Some(&(1_000, Some(Scope::Address))));
 }
 
 #[test]
-fn the_strikes_of_a_source_with_known_source_never_reach_the_leader() {
+fn the_auth_failures_of_a_source_with_known_source_never_reach_the_leader() {
     let mut rule = rule();
     (0..40).for_each(|number| _ = outcome(&mut rule, wrong(number, number), known(Port::Idle)));
     assert_eq!(rule.drain(at(10_000)), []);
@@ -210,8 +210,8 @@ fn the_strikes_of_a_source_with_known_source_never_reach_the_leader() {
 fn the_first_failures_of_many_accounts_wait_within_a_bound() {
     let crowd = |ambiguity, accounts| {
         let strength = if ambiguity == Ambiguity::OldNonce { Strength::Unproven } else { Strength::Proven };
-        let strikes = (0..100).map(|iteration| Strike { ambiguity, strength, ..wrong(iteration % accounts, iteration * 50) });
-        verdicts(SourceFacts { is_registration: ambiguity != Ambiguity::Call, ..UNKNOWN_SOURCE }, strikes)[0].0
+        let auth_failures = (0..100).map(|iteration| AuthFailure { ambiguity, strength, ..wrong(iteration % accounts, iteration * 50) });
+        verdicts(SourceFacts { is_registration: ambiguity != Ambiguity::Call, ..UNKNOWN_SOURCE }, auth_failures)[0].0
     };
     assert_eq!([4, 5, 10, 100].map(|accounts| crowd(Ambiguity::None, accounts)), [10, 11, 21, 21]);
     assert_eq!([1, 4, 11, 100].map(|accounts| crowd(Ambiguity::OldNonce, accounts)), [10, 10, 12, 30]);
@@ -222,18 +222,18 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
 fn a_message_counts_once_before_and_after_its_destination_is_translated() {
     let mut rule = rule();
     let mut counted =
-        |account| rule.strike((SOURCE, VICTIM), (Strike { account, ..wrong(1, 0) }, UNKNOWN_SOURCE), |_| true);
+        |account| rule.auth_failure((SOURCE, VICTIM), (AuthFailure { account, ..wrong(1, 0) }, UNKNOWN_SOURCE), |_| true);
     assert_eq!([1, 2, 3].map(|account| counted(account).unwrap().is_new), [true, false, true]);
 }
 
 #[test]
 fn unknown_sources_have_few_tries_at_an_account_under_attack() {
     // The owner may mistype too, and strangers always try such accounts.
-    let strikes = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, iteration)| wrong(account, iteration));
-    let triggered = verdicts(SourceFacts { is_account_attacked: true, ..UNKNOWN_SOURCE }, strikes());
+    let auth_failures = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, iteration)| wrong(account, iteration));
+    let triggered = verdicts(SourceFacts { is_account_attacked: true, ..UNKNOWN_SOURCE }, auth_failures());
     let first = triggered.first().map(|(number, triggered)| (*number, triggered.rule, triggered.count));
     assert_eq!(first, Some((6, Rule::AccountUnderAttack, 5)));
-    assert_eq!(verdicts(SourceFacts { is_account_attacked: true, ..known(Port::Idle) }, strikes()), []);
+    assert_eq!(verdicts(SourceFacts { is_account_attacked: true, ..known(Port::Idle) }, auth_failures()), []);
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn many_addresses_of_one_64_are_one_attacker() {
     let mut rule = rule();
     let scopes = (1..=10_u16).map(|number| {
         let source = IpAddr::V6(std::net::Ipv6Addr::new(0x2001, 0xdb8, 0, 1, 0, 0, 0, number));
-        let outcome = rule.strike((source, VICTIM), (wrong(1, number.into()), UNKNOWN_SOURCE), |_| true);
+        let outcome = rule.auth_failure((source, VICTIM), (wrong(1, number.into()), UNKNOWN_SOURCE), |_| true);
         outcome.unwrap().triggered.map(|triggered| triggered.scope)
     });
     assert_eq!(scopes.skip_while(Option::is_none).collect::<Vec<_>>(), [Some(Scope::Prefix(64))]);
@@ -252,7 +252,7 @@ fn if_a_rule_is_off_the_next_one_applies() {
     let mut rule = rule();
     let triggered = (0..40).find_map(|number| {
         let is_on = |rule| rule != Rule::BadRegistrations;
-        let outcome = rule.strike((SOURCE, VICTIM), (wrong(number % 2, number * 100), UNKNOWN_SOURCE), is_on);
+        let outcome = rule.auth_failure((SOURCE, VICTIM), (wrong(number % 2, number * 100), UNKNOWN_SOURCE), is_on);
         outcome.unwrap().triggered.map(|triggered| (number, triggered.rule))
     });
     assert_eq!(triggered, Some((29, Rule::SlowGuessing)));

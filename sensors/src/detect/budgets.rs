@@ -16,7 +16,7 @@ use log_format::event::{Evidence, Rule, Sanction, Scope};
 
 use super::office::Port;
 use super::protected::Neighbours;
-use super::strikes::{NAMES, Pace, Span, Strike, Striker, Sum};
+use super::auth_failures::{NAMES, Pace, Span, AuthFailure, Striker, Sum};
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
@@ -105,7 +105,7 @@ pub(crate) struct Triggered {
 /// The strikes of a source after a new one, against its budget.
 pub(super) struct BudgetCheck<'a> {
     pub(super) striker: &'a Striker,
-    pub(super) strike: Strike,
+    pub(super) auth_failure: AuthFailure,
     pub(super) limits: Limits,
     pub(super) facts: SourceFacts,
 }
@@ -114,7 +114,7 @@ impl BudgetCheck<'_> {
     /// The rule with the hardest consequence; of equal ones, the first.
     pub(super) fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
         // One account in use that fails all day long is a phone with an old password.
-        let is_guessing = self.striker.has_several_accounts() || !self.strike.is_in_use;
+        let is_guessing = self.striker.has_several_accounts() || !self.auth_failure.is_in_use;
         let rules = self.limits.rules().into_iter();
         let rules = rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
         if self.facts.is_known {
@@ -131,28 +131,28 @@ impl BudgetCheck<'_> {
 
     /// Whether all strikes within this time seem to come from a few devices with old passwords.
     pub(super) fn are_stale_devices(&self, span: Span) -> bool {
-        let paces = self.striker.by_account(span, self.strike.at).map(|tracked| tracked.pace);
+        let paces = self.striker.by_account(span, self.auth_failure.at).map(|tracked| tracked.pace);
         (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
             || (self.facts.may_be_ours && self.striker.is_like_trunk())
     }
 
     fn weigh_unknown_source(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
-        let Self { striker, strike, .. } = *self;
-        let sum = striker.sum(ALL, span, strike.at);
+        let Self { striker, auth_failure, .. } = *self;
+        let sum = striker.sum(ALL, span, auth_failure.at);
         let names = self.limits.accounts_of_hour();
         let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
         let (evidence, count) = (evidence(sum, limit)?, sum.all());
         let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
         let (scope, most) = match self.are_stale_devices(span) {
-            true if strike.may_pass() => return None,
-            true if striker.by_account(span, strike.at).all(|tracked| tracked.port.is_some()) => {
-                (Scope::AddressPort(strike.port), Sanction::Permanent)
+            true if auth_failure.may_pass() => return None,
+            true if striker.by_account(span, auth_failure.at).all(|tracked| tracked.port.is_some()) => {
+                (Scope::AddressPort(auth_failure.port), Sanction::Permanent)
             }
             // Lines with a connection for each try have no port to close, and the address may be
             // that of an office whose phones are still to come.
             true if is_lenient => return None,
             true => (striker.whole(), Sanction::SoftBlock),
-            false if span == Span::Minute && (strike.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) => {
+            false if span == Span::Minute && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) => {
                 (striker.whole(), Sanction::SoftBlock)
             }
             false => (striker.whole(), Sanction::Permanent),
@@ -162,15 +162,15 @@ impl BudgetCheck<'_> {
 
     /// Whether the strikes are the first ones of many registrations at one SIP port.
     fn may_be_gateway(&self) -> bool {
-        let is_first_here = |strike: &Strike| {
-            !strike.is_repeated() && strike.port == self.strike.port && strike.ambiguity == Ambiguity::None
+        let is_first_here = |auth_failure: &AuthFailure| {
+            !auth_failure.is_repeated() && auth_failure.port == self.auth_failure.port && auth_failure.ambiguity == Ambiguity::None
         };
         self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }
 
     /// A stranger has few tries at an account that many others have failed with.
     fn weigh_attacked(&self) -> Option<Triggered> {
-        let sum = self.striker.sum_of(|other| other.account == self.strike.account);
+        let sum = self.striker.sum_of(|other| other.account == self.auth_failure.account);
         let limit = self.limits.account_tries.min(self.limits.minute);
         let evidence = evidence(sum, limit).filter(|_| self.facts.is_account_attacked)?;
         let (scope, most) = (self.striker.whole(), Sanction::Permanent);
@@ -178,18 +178,18 @@ impl BudgetCheck<'_> {
     }
 
     fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
-        let Self { striker, strike, facts, .. } = *self;
+        let Self { striker, auth_failure, facts, .. } = *self;
         let (Neighbours { port, is_unsure, .. }, is_minute) = (facts.neighbours, span == Span::Minute);
         // Forgotten lines count for the shared budget of a minute, and at ports where nothing works.
-        let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, strike.at);
+        let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, auth_failure.at);
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);
         let counted = if is_idle { Pace::Steady } else { Pace::Guessing };
-        let of_port = striker.sum((Some(strike.port), counted), span, strike.at);
+        let of_port = striker.sum((Some(auth_failure.port), counted), span, auth_failure.at);
         let budget = self.shared_budget(limit);
-        let pace = striker.pace(strike.account);
-        let new_accounts = striker.by_account(Span::Minute, strike.at).filter(|tracked| tracked.pace != Pace::Steady);
+        let pace = striker.pace(auth_failure.account);
+        let new_accounts = striker.by_account(Span::Minute, auth_failure.at).filter(|tracked| tracked.pace != Pace::Steady);
         let is_crowded =
-            || FEW_NEW_ACCOUNTS < new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(strike.port)).count();
+            || FEW_NEW_ACCOUNTS < new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(auth_failure.port)).count();
         let is_guess =
             pace == Pace::Guessing || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_used_up = is_guess && budget <= all.proven();
@@ -201,7 +201,7 @@ impl BudgetCheck<'_> {
             scope,
             most,
         };
-        if strike.strength != Strength::Proven || !(is_used_up || is_port_due) {
+        if auth_failure.strength != Strength::Proven || !(is_used_up || is_port_due) {
             // Proven and unproven guesses share the budget, or mixing them would double it.
             let report = Triggered {
                 evidence: Evidence::Unproven,
@@ -219,7 +219,7 @@ impl BudgetCheck<'_> {
             }
             Port::Idle if is_unsure && !is_port_due => proven(all, Scope::Address, Sanction::Observe),
             Port::Idle | Port::Phone | Port::Trunk => {
-                proven(sum, Scope::AddressPort(strike.port), Sanction::Permanent)
+                proven(sum, Scope::AddressPort(auth_failure.port), Sanction::Permanent)
             }
         })
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use log_format::event::Rule;
 
 use super::budgets::{ALL, LENIENCE, BudgetCheck};
-use super::strikes::{NAMES, Pace, Span, Strike};
+use super::auth_failures::{NAMES, Pace, Span, AuthFailure};
 use super::{Ambiguity, Strength};
 
 /// So many failures of different accounts may be those of phones that start together.
@@ -47,32 +47,32 @@ impl BudgetCheck<'_> {
 
     /// Whether no account has failed more often than a phone does at its start.
     fn is_within_allowances(&self) -> bool {
-        let mut strikes = self.striker.recent();
+        let mut auth_failures = self.striker.recent();
         // Forgotten lines that are known as such lose their own ports, which needs no wait.
         if !self.facts.is_registration || self.are_stale_devices(Span::Minute) {
-            return strikes.all(|strike| !strike.is_repeated());
+            return auth_failures.all(|auth_failure| !auth_failure.is_repeated());
         }
-        strikes.all(|strike| strike.earlier <= u8::from(strike.strength == Strength::Proven))
+        auth_failures.all(|auth_failure| auth_failure.earlier <= u8::from(auth_failure.strength == Strength::Proven))
     }
 
     /// Whether a stranger's strikes, apart from steps to a success, are within their bound.
     fn has_few_failures(&self) -> bool {
         let limit = self.limits.minute as usize;
-        let failures = self.striker.recent().filter(|strike| !strike.is_step());
-        let is_unproven = |strike: &&Strike| strike.strength != Strength::Proven;
+        let failures = self.striker.recent().filter(|auth_failure| !auth_failure.is_step());
+        let is_unproven = |auth_failure: &&AuthFailure| auth_failure.strength != Strength::Proven;
         let factor = if self.facts.is_registration { LENIENCE as usize } else { 1 };
         failures.clone().count() <= limit * factor && failures.filter(is_unproven).count() <= limit
     }
 
     /// Whether this is a step that came before the first phone could answer its challenge.
     fn is_at_once(&self) -> bool {
-        let Self { strike, facts, .. } = *self;
+        let Self { auth_failure, facts, .. } = *self;
         let (since, count) = self.striker.run();
-        let factor = if strike.is_in_use || facts.is_system_new { OFFICE_AT_ONCE } else { AT_ONCE };
-        let is_wrong_password = strike.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
-        strike.is_step()
+        let factor = if auth_failure.is_in_use || facts.is_system_new { OFFICE_AT_ONCE } else { AT_ONCE };
+        let is_wrong_password = auth_failure.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
+        auth_failure.is_step()
             && !is_wrong_password
-            && strike.at.since(since) < ROUND_TRIP
+            && auth_failure.at.since(since) < ROUND_TRIP
             && count <= self.limits.minute * factor
             && self.striker.valid_nonces() <= self.limits.minute * AT_ONCE
     }
@@ -80,12 +80,12 @@ impl BudgetCheck<'_> {
     /// Whether the hour and the day allow a wait. Otherwise a guesser would wait for ever, with a
     /// new account each time.
     fn keeps_longer_budgets(&self) -> bool {
-        let Self { striker, strike, limits, facts } = *self;
+        let Self { striker, auth_failure, limits, facts } = *self;
         let keeps = |(span, limit): (Span, u32)| {
-            let sum = |of| striker.sum(of, span, strike.at);
+            let sum = |of| striker.sum(of, span, auth_failure.at);
             let doubled = limit.saturating_mul(LENIENCE);
             if facts.is_known {
-                sum((Some(strike.port), Pace::Guessing)).proven() < doubled
+                sum((Some(auth_failure.port), Pace::Guessing)).proven() < doubled
                     && sum((None, Pace::Slow)).proven() < self.shared_budget(limit)
             } else {
                 sum(ALL).all() < doubled

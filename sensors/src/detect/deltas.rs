@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn strikes_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
+    fn auth_failures_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
         let mut deltas = Deltas::default();
         (1..=3).for_each(|last| push(&mut deltas, last, Strength::Proven));
         deltas.forget(IpAddr::from([192, 0, 2, 2]));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn unproven_strikes_leave_room_for_proven_ones() {
+    fn unproven_auth_failures_leave_room_for_proven_ones() {
         let mut deltas = Deltas::default();
         (0..CAPACITY).for_each(|_| push(&mut deltas, 1, Strength::Unproven));
         push(&mut deltas, 1, Strength::Proven);

@@ -27,7 +27,7 @@ pub(crate) mod protected;
 pub(crate) mod reports;
 mod returns;
 pub(crate) mod sources;
-pub(crate) mod strikes;
+pub(crate) mod auth_failures;
 mod subject;
 pub(crate) mod targets;
 pub(crate) mod tftp;

@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 use super::Name;
 use super::meter::{Meter, Rate, seconds};
 use super::returns::{ALLOWANCE, Returns};
-use super::strikes::{STEADY_GAP, STEADY_TRIES};
+use super::auth_failures::{STEADY_GAP, STEADY_TRIES};
 
 /// Seconds for which a success counts.
 pub(super) const LASTS: u32 = 24 * 3_600;

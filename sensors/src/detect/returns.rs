@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 
 use super::meter::seconds;
 use super::office::{LASTS, Socket};
-use super::strikes::RETRY_GAP;
+use super::auth_failures::RETRY_GAP;
 
 /// Seconds after the end of its connection within which a phone comes back.
 const COMES_BACK: u32 = 60;

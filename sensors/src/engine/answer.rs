@@ -5,7 +5,7 @@ use sip::{Branch, Message};
 
 use super::detection::Detection;
 use super::request::is_within_rate;
-use super::strike::Rejected;
+use super::auth_failure::Rejected;
 use super::{Engine, CapturedMessage, kind_of};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Inferred;
@@ -173,7 +173,7 @@ impl Engine {
         let is_registration = attempt.kind == AttackKind::Register;
         match attempt_outcome {
             AttemptOutcome::Neutral => {}
-            AttemptOutcome::Strike(..) if attempt.masking == Masking::Counted => {}
+            AttemptOutcome::AuthFailure(..) if attempt.masking == Masking::Counted => {}
             AttemptOutcome::Success | AttemptOutcome::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
             AttemptOutcome::Passed => {
                 self.bad_registrations.clear(pair, request, false);
@@ -193,8 +193,8 @@ impl Engine {
                     self.proofs.mark(registration_of(self.key, victim, user), seen.now);
                 }
             }
-            AttemptOutcome::Strike(strength, ambiguity) => {
-                self.strike(&Rejected::of(captured, attempt), (strength, ambiguity), findings);
+            AttemptOutcome::AuthFailure(strength, ambiguity) => {
+                self.auth_failure(&Rejected::of(captured, attempt), (strength, ambiguity), findings);
             }
         }
     }
@@ -422,7 +422,7 @@ impl Engine {
             Inferred::Nothing => {}
             Inferred::Accepted => self.judged(captured, &attempt, AttemptOutcome::Success, findings),
             Inferred::Rejected => {
-                self.judged(captured, &attempt, AttemptOutcome::Strike(Strength::Unproven, Ambiguity::None), findings);
+                self.judged(captured, &attempt, AttemptOutcome::AuthFailure(Strength::Unproven, Ambiguity::None), findings);
             }
         }
     }

@@ -7,7 +7,7 @@ use sip::{Credentials, Message};
 use super::answer::FOREIGN_CALL;
 use super::detection::Detection;
 use super::request::Parties;
-use super::strike::Rejected;
+use super::auth_failure::Rejected;
 use super::{Engine, CapturedMessage};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
@@ -88,7 +88,7 @@ impl Engine {
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.strike(&Rejected::of(captured, attempt), (attempt.strength(), Ambiguity::None), findings);
+            self.auth_failure(&Rejected::of(captured, attempt), (attempt.strength(), Ambiguity::None), findings);
         }
         Some(key)
     }
@@ -101,7 +101,7 @@ impl Engine {
             Sent::Once => return,
             Sent::Again => {}
             Sent::Rejected => {
-                self.strike(&Rejected::of(captured, attempt), (Strength::Weak, Ambiguity::None), findings)
+                self.auth_failure(&Rejected::of(captured, attempt), (Strength::Weak, Ambiguity::None), findings)
             }
         }
         let limit = self.prepared.policy.limits.volume;

@@ -42,16 +42,16 @@ impl Engine {
 
     /// New strikes since the last call that count towards the sum of all hosts. That sum blocks a
     /// whole address, so those of a source with standing at any system are left out.
-    pub fn drain_strikes(&mut self, at: Timestamp) -> Vec<Rejection> {
+    pub fn drain_auth_failures(&mut self, at: Timestamp) -> Vec<Rejection> {
         let now = self.timeline.at(at);
         let counts = |engine: &Self, source, victim| {
             let path = Path { source, victim, victim_port: 0 };
             !engine.is_exempted(path) && !engine.has_phones(path, now)
         };
-        let strikes = self.bad_registrations.drain(now).into_iter();
-        strikes
-            .filter(|(strike, victim)| counts(self, strike.source, *victim))
-            .map(|(strike, _)| strike)
+        let auth_failures = self.bad_registrations.drain(now).into_iter();
+        auth_failures
+            .filter(|(auth_failure, victim)| counts(self, auth_failure.source, *victim))
+            .map(|(auth_failure, _)| auth_failure)
             .collect()
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 
-use super::strike::Rejected;
+use super::auth_failure::Rejected;
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::{Attempt, Masking, CredentialState, Ambiguity};
 use crate::observation::Finding;
@@ -100,7 +100,7 @@ impl Engine {
             if is_again && attempt.kind == AttackKind::Register { Ambiguity::None } else { Ambiguity::Unsaid };
         let rejected =
             Rejected { path, seen, attempt: &attempt, message: is_again.then_some(captured.message) };
-        self.strike(&rejected, (attempt.strength(), ambiguity), findings);
+        self.auth_failure(&rejected, (attempt.strength(), ambiguity), findings);
     }
 
     /// Whether the victim has answered others since, and without delay.
@@ -129,7 +129,7 @@ impl Engine {
         let seen = PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected { path, seen, attempt: &attempt, message: None };
-            self.strike(&rejected, (attempt.strength(), Ambiguity::Unsaid), findings);
+            self.auth_failure(&rejected, (attempt.strength(), Ambiguity::Unsaid), findings);
         }
     }
 }

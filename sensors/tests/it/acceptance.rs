@@ -44,7 +44,7 @@ fn case_1_of_a_hundred_phones_behind_one_address_only_the_stale_one_is_blocked()
     assert_eq!(noted, [b"1000@pbx.example.net"], "reported once, with the phone's number");
     wire.wait(Duration::from_secs(5));
     let now = wire.now;
-    let reported: u32 = wire.strikes(now).iter().map(|delta| delta.proven + delta.unproven).sum();
+    let reported: u32 = wire.auth_failures(now).iter().map(|delta| delta.proven + delta.unproven).sum();
     assert_eq!(reported, 0, "the cluster must not add up what this host excuses");
 }
 
@@ -191,7 +191,7 @@ fn case_8_one_nonce_one_cseq_and_no_cookie_hide_no_guess() {
             .build();
         wire.exchange(attacker.at, &signed, |request| challenged(request, "only", ""));
     }
-    assert_eq!(wire.engine.statistics().strikes, 12);
+    assert_eq!(wire.engine.statistics().auth_failures, 12);
     let triggered: Vec<_> =
         wire.verdicts.iter().map(|verdict| (verdict.observed.evidence, verdict.packet)).collect();
     assert_eq!(triggered, [(Evidence::Proven, 22)]);
@@ -205,7 +205,7 @@ fn case_9_a_nonce_that_was_too_old_is_never_counted() {
         wire.wait(Duration::from_secs(1));
     }
     assert_eq!(wire.verdicts, []);
-    assert_eq!(wire.engine.statistics().strikes, 0);
+    assert_eq!(wire.engine.statistics().auth_failures, 0);
 }
 
 #[test]

@@ -184,7 +184,7 @@ fn the_second_line_of_a_replaced_port_is_spared_at_any_port_of_its_account() {
         wire.idle(Duration::from_secs(10));
         ask("REGISTER", 30_015, 31).attempt(&mut wire, 401);
     }
-    assert_eq!(wire.engine.statistics().strikes, 0);
+    assert_eq!(wire.engine.statistics().auth_failures, 0);
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart()
         assert_eq!(reported.iter().map(|seen| seen.sanction).collect::<Vec<_>>(), [Sanction::Observe]);
         assert_eq!(reported[0].account.as_bytes(), b"901, 900");
         assert_eq!(
-            wire.strikes(wire.now.after(Duration::from_secs(5))),
+            wire.auth_failures(wire.now.after(Duration::from_secs(5))),
             [],
             "the leader would block the address"
         );

@@ -483,7 +483,7 @@ fn packets_of_blocked_sources_are_skipped_and_the_source_is_reported_again() {
     assert_eq!(wire.verdicts.len(), 1);
     let statistics = wire.engine.statistics();
     assert_eq!(
-        (statistics.passed_over, statistics.strikes),
+        (statistics.passed_over, statistics.auth_failures),
         (20, 10),
         "half of what came after the verdict is the registrar's"
     );
@@ -619,7 +619,7 @@ fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
     assert_eq!(reported(&wire), []);
     let rules: Vec<_> = wire.notes.iter().filter_map(|note| note.observed.rule).collect();
     assert_eq!(rules, [Rule::BadRegistrations]);
-    assert!(wire.strikes(wire.now).is_empty(), "the cluster gets no strikes either");
+    assert!(wire.auth_failures(wire.now).is_empty(), "the cluster gets no strikes either");
 }
 
 #[test]

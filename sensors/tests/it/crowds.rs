@@ -50,7 +50,7 @@ const CROWDS: [(&str, Scenario); 11] = [
     ("the first ten lines of a gateway are dead", |wire| {
         (0..10).for_each(|line| ask("REGISTER", 5060, line).attempt(wire, 401));
         wire.idle(Duration::from_secs(2));
-        let sent: u32 = wire.strikes(wire.now).iter().map(|delta| delta.proven).sum();
+        let sent: u32 = wire.auth_failures(wire.now).iter().map(|delta| delta.proven).sum();
         assert_eq!(sent, 9, "the leader must not block them meanwhile");
         (10..32).for_each(|line| ask("REGISTER", 5060, line).attempt(wire, 200));
     }),

@@ -125,7 +125,7 @@ fn no_working_phone_is_cut_off() {
         wire.idle(Duration::from_secs(10));
         assert_eq!(cut_off(&wire, size), [0_u16; 0], "{size} phones: {name}");
         let summed =
-            wire.strikes(wire.now).into_iter().filter(|delta| delta.source == std::net::IpAddr::from(WHO));
+            wire.auth_failures(wire.now).into_iter().filter(|delta| delta.source == std::net::IpAddr::from(WHO));
         assert_eq!(summed.count(), 0, "{size} phones: {name}: the leader would block the address");
     }
 }
@@ -221,7 +221,7 @@ fn at_a_new_address_dead_lines_lose_their_own_ports_and_a_guesser_gains_one_try(
     let mut closed = dropped(&wire);
     closed.sort_unstable();
     assert_eq!(closed, [7_000, 7_001, 7_002].map(|port| (Scope::AddressPort(port), Sanction::Block)));
-    assert_eq!(wire.strikes(wire.now).iter().map(|delta| delta.proven).sum::<u32>(), 3);
+    assert_eq!(wire.auth_failures(wire.now).iter().map(|delta| delta.proven).sum::<u32>(), 3);
     ask("REGISTER", 3_000, 100).attempt(&mut wire, 503);
     assert_eq!(dropped(&wire).len(), 3, "the first phone may still succeed");
     ask("REGISTER", 7_003, 880).attempt(&mut wire, 401);

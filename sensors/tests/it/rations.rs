@@ -30,10 +30,10 @@ fn assert_spared(wire: &mut Wire, case: &str) {
     wire.idle(Duration::from_secs(15));
     wire.end();
     assert_eq!(dropped(wire), [], "{case}");
-    let strikes = wire.strikes(wire.now);
-    let of_source = strikes.iter().filter(|delta| delta.source == IpAddr::from(WHO));
+    let auth_failures = wire.auth_failures(wire.now);
+    let of_source = auth_failures.iter().filter(|delta| delta.source == IpAddr::from(WHO));
     let halves: u32 = of_source.map(|delta| 2 * delta.proven + delta.unproven).sum();
-    assert!(halves < 20, "{case}: {strikes:?}");
+    assert!(halves < 20, "{case}: {auth_failures:?}");
 }
 
 /// Starts the 48 lines of a gateway. Each of the first `dead` is refused `tries` times.

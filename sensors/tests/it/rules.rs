@@ -23,7 +23,7 @@ fn guess(wire: &mut Wire, guesses: u32, registrar: Registrar) {
 }
 
 #[test]
-fn an_office_behind_one_address_is_never_blocked_and_leaves_no_strikes() {
+fn an_office_behind_one_address_is_never_blocked_and_leaves_no_auth_failures() {
     let mut wire = wire();
     let phones: Vec<Phone> =
         (0..100).map(|number| phone([203, 0, 113, 7], 20_000 + number, &format!("{number}"))).collect();
@@ -35,10 +35,10 @@ fn an_office_behind_one_address_is_never_blocked_and_leaves_no_strikes() {
     }
     assert_eq!(wire.verdicts, []);
     assert_eq!(wire.engine.striking_sources(), 0);
-    assert_eq!(wire.engine.statistics().strikes, 0);
+    assert_eq!(wire.engine.statistics().auth_failures, 0);
     assert_eq!(wire.engine.statistics().sip_messages, 10 * 100 * 4);
     let now = wire.now;
-    assert_eq!(wire.strikes(now), []);
+    assert_eq!(wire.auth_failures(now), []);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
     assert_eq!(wire.engine.striking_sources(), 0);
     wire.wait(Duration::from_secs(5));
     let now = wire.now;
-    assert_eq!(wire.strikes(now), []);
+    assert_eq!(wire.auth_failures(now), []);
 }
 
 #[test]
@@ -95,21 +95,21 @@ fn the_tenth_rejected_password_is_an_attack() {
 }
 
 #[test]
-fn strikes_below_the_limit_are_sent_to_the_cluster_too() {
+fn auth_failures_below_the_limit_are_sent_to_the_cluster_too() {
     let mut wire = wire();
     guess(&mut wire, 9, Registrar::Checks);
     wire.wait(Duration::from_secs(2));
     let now = wire.now;
-    let deltas = wire.strikes(now);
+    let deltas = wire.auth_failures(now);
     assert_eq!(
         deltas.iter().map(|delta| (delta.source, delta.proven, delta.unproven)).collect::<Vec<_>>(),
         [(IpAddr::from(ATTACKER), 9, 0)]
     );
-    assert_eq!(wire.strikes(now), []);
+    assert_eq!(wire.auth_failures(now), []);
 }
 
 #[test]
-fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_strikes() {
+fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_auth_failures() {
     let mut wire = wire();
     guess(&mut wire, 50, Registrar::FindsNonceStale);
     wire.wait(Duration::from_secs(30));
@@ -120,7 +120,7 @@ fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_str
         wire.exchange(phone(ATTACKER, 5060, "1001").at, &plain, |request| challenged(request, "n", ""));
     }
     assert_eq!(wire.verdicts, []);
-    assert_eq!(wire.engine.statistics().strikes, 0);
+    assert_eq!(wire.engine.statistics().auth_failures, 0);
     wire.wait(Duration::from_secs(40));
     for _ in 0..50 {
         let plain = wire.register(&phone(ATTACKER, 5060, "1001"), None);
@@ -142,7 +142,7 @@ fn the_eighth_unknown_account_is_enumeration() {
     assert_eq!((verdict.observed.rule, verdict.packet), (Rule::Enumeration, 16));
     assert_eq!(verdict.observed.sanction, Sanction::SoftBlock);
     assert_eq!(wire.engine.statistics().enumerations, 50);
-    assert_eq!(wire.engine.statistics().strikes, 0);
+    assert_eq!(wire.engine.statistics().auth_failures, 0);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_retransmission_is_the_same_attempt() {
             wire.exchange(phone.at, &signed, |request| challenged(request, "n", ""));
         }
     }
-    assert_eq!(wire.engine.statistics().strikes, 9);
+    assert_eq!(wire.engine.statistics().auth_failures, 9);
     assert_eq!(wire.verdicts, []);
 }
 
@@ -189,7 +189,7 @@ fn a_branch_used_for_every_guess_hides_none_of_them() {
         // Without rport, the response may go to another port than that of the request.
         wire.send(PBX, std::net::SocketAddrV4::new(*phone.at.ip(), 5099), &answer);
     }
-    assert_eq!(wire.engine.statistics().strikes, 10);
+    assert_eq!(wire.engine.statistics().auth_failures, 10);
     assert_eq!(wire.verdicts.len(), 1);
 }
 

@@ -93,7 +93,7 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
     guess(&mut wire, ATTACKER, OWN, 30);
     assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block), guessing(OWN, Sanction::Block)]);
     assert!(wire.verdicts.iter().all(|verdict| verdict.is_between_servers));
-    assert_eq!(wire.strikes(wire.now), [], "the leader's sum has no victim");
+    assert_eq!(wire.auth_failures(wire.now), [], "the leader's sum has no victim");
 
     wire.engine.mark_unblocked(ATTACKER.into());
     guess(&mut wire, ATTACKER, PBX, 10);
@@ -206,7 +206,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         // The card shows which server has relayed or forged the guesses.
         let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
         assert_eq!(blamed, Vec::from_iter(server));
-        assert_eq!(wire.strikes(wire.now), []);
+        assert_eq!(wire.auth_failures(wire.now), []);
         assert_eq!(wire.engine.drain_known_sources(wire.now), []);
         assert!(wire.engine.drain_registered().is_empty());
 

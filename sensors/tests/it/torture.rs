@@ -40,7 +40,7 @@ fn torture_messages_are_read_if_valid_and_never_blamed() {
         wire.send(sender, PBX, &bytes);
         wire.send(PBX, sender, &bytes);
         assert_eq!(wire.verdicts, [], "{file}");
-        assert_eq!(wire.engine.statistics().strikes, 0, "{file}");
+        assert_eq!(wire.engine.statistics().auth_failures, 0, "{file}");
     }
     assert!(index.len() > 50, "{} messages", index.len());
 }

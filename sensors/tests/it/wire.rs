@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use log_format::event::StrikeDelta;
+use log_format::event::AuthFailureDelta;
 use log_format::time::Timestamp;
 use sensors::hep::{self, Report, Transport};
 use sensors::{Duplicates, Engine, Finding, Frame, LinkType, Note, Policy, Verdict};
@@ -118,8 +118,8 @@ impl Wire {
     }
 
     /// The strikes that the cluster is sent at this time.
-    pub(crate) fn strikes(&mut self, now: Timestamp) -> Vec<StrikeDelta> {
-        Duplicates::new([9; 16]).sum(0, &self.engine.drain_strikes(now), now)
+    pub(crate) fn auth_failures(&mut self, now: Timestamp) -> Vec<AuthFailureDelta> {
+        Duplicates::new([9; 16]).sum(0, &self.engine.drain_auth_failures(now), now)
     }
 
     /// Ends the recording.

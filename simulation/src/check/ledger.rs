@@ -290,7 +290,7 @@ fn observation_of(event: &Event) -> Option<ObservationNumber> {
     match event {
         Event::Attack(AttackEvent::Observed(attack)) => ObservationNumber::of_attack(attack),
         Event::Attack(AttackEvent::Noted(noted)) => ObservationNumber::of_text(&noted.user_agent.visible()),
-        Event::Attack(AttackEvent::StrikesCounted(counted)) => ObservationNumber::of_strikes(counted),
+        Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => ObservationNumber::of_auth_failures(counted),
         Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => None,
         Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
         Event::Membership(_)

@@ -53,7 +53,7 @@ fn number_of(record: &SpoolRecord) -> Option<ObservationNumber> {
     match event {
         AttackEvent::Observed(attack) => ObservationNumber::of_attack(&attack),
         AttackEvent::Noted(noted) => ObservationNumber::of_text(&noted.user_agent.visible()),
-        AttackEvent::StrikesCounted(strikes) => ObservationNumber::of_strikes(&strikes),
+        AttackEvent::AuthFailuresCounted(auth_failures) => ObservationNumber::of_auth_failures(&auth_failures),
         AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
     }
 }

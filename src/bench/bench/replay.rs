@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope, StrikeDelta, StrikesCounted,
+    AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope, AuthFailureDelta, AuthFailuresCounted,
     Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
@@ -18,7 +18,7 @@ use serde::Serialize;
 use super::measurement::{self, median, processor_time, rounded};
 
 /// Strikes per report, as a sensor sends them in a busy half second.
-const STRIKES: u32 = 4;
+const AUTH_FAILURES: u32 = 4;
 
 #[derive(Serialize)]
 struct ReplayMeasurement {
@@ -86,14 +86,14 @@ fn command(number: u32, at: Timestamp) -> Command {
     let body = if number.is_multiple_of(2) {
         CommandBody::Observe(AttackEvent::Observed(attack(source(number))))
     } else {
-        let delta = |offset| StrikeDelta {
+        let delta = |offset| AuthFailureDelta {
             source: source(number.wrapping_add(offset)),
             rule: Rule::BadRegistrations,
             proven: 1,
             unproven: 0,
         };
-        CommandBody::Observe(AttackEvent::StrikesCounted(StrikesCounted {
-            deltas: (0..STRIKES).map(delta).collect(),
+        CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+            deltas: (0..AUTH_FAILURES).map(delta).collect(),
         }))
     };
     let origin = Origin {
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_log_that_is_folded_has_attacks_blocks_and_strikes() {
+    fn the_log_that_is_folded_has_attacks_blocks_and_auth_failures() {
         let log = log_of(60).unwrap();
         let kinds = |bytes: &[u8]| {
             let events = Envelope::decode(bytes).unwrap().events;

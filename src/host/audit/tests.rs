@@ -9,7 +9,7 @@ use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     Actor, AddressReleased, AttackEvent, ChapterEvent, ChapterSealed, Class, ClusterForced, EnforcementMode,
     Event, HostEvent, HostKeyAnnounced, MembershipEvent, ReleaseCause, SealWitnessed, SettingChange,
-    SettingsChanged, SettingsEvent, StrikesCounted, Text,
+    SettingsChanged, SettingsEvent, AuthFailuresCounted, Text,
 };
 use log_format::ids::{
     ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
@@ -150,7 +150,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     // Changes by people and reports of sensors in turn.
     let event = |index| match index {
         7 => second.clone(),
-        _ if index % 2 == 0 => strikes(),
+        _ if index % 2 == 0 => auth_failures(),
         _ => changed(),
     };
     let entries: Vec<LogEntry> = (1..=12).map(|index| entry(index, event(index))).collect();
@@ -216,6 +216,6 @@ fn unblocked(name: &str) -> Event {
     AddressReleased { source: [192, 0, 2, 1].into(), cause: ReleaseCause::Manual { by } }.into()
 }
 
-fn strikes() -> Event {
-    Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas: Vec::new() }))
+fn auth_failures() -> Event {
+    Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }))
 }

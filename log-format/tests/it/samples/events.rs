@@ -25,7 +25,7 @@ use log_format::event::{
     MessagesQueued, NoteKind, NoteObserved, PhonesSpared, PortRange, ProtectionTested, ReleaseCause,
     RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange,
     SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, KnownSource,
-    KnownSourceRemoved, KnownSourcesSeen, StrikeDelta, StrikesCounted, TailLossAccepted, TestOutcome, Text, Topic,
+    KnownSourceRemoved, KnownSourcesSeen, AuthFailureDelta, AuthFailuresCounted, TailLossAccepted, TestOutcome, Text, Topic,
 };
 use log_format::ids::{
     BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
@@ -186,14 +186,14 @@ fn attacks() -> Vec<(String, Event)> {
         })
         .collect();
     let deltas = vec![
-        StrikeDelta { source: v4(7), rule: Rule::BadRegistrations, proven: 3, unproven: 0 },
-        StrikeDelta { source: v6(9), rule: Rule::BlockedUserAgent, proven: 0, unproven: 70_000 },
+        AuthFailureDelta { source: v4(7), rule: Rule::BadRegistrations, proven: 3, unproven: 0 },
+        AuthFailureDelta { source: v6(9), rule: Rule::BlockedUserAgent, proven: 0, unproven: 70_000 },
     ];
-    events.push((String::new(), Event::Attack(AttackEvent::StrikesCounted(StrikesCounted { deltas }))));
-    let of_rule = |rule| StrikeDelta { source: v4(7), rule, proven: 1, unproven: 2 };
+    events.push((String::new(), Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas }))));
+    let of_rule = |rule| AuthFailureDelta { source: v4(7), rule, proven: 1, unproven: 2 };
     let deltas = Rule::ALL.into_iter().map(of_rule).collect();
-    let counted = StrikesCounted { deltas };
-    events.push(("-rules".to_owned(), Event::Attack(AttackEvent::StrikesCounted(counted))));
+    let counted = AuthFailuresCounted { deltas };
+    events.push(("-rules".to_owned(), Event::Attack(AttackEvent::AuthFailuresCounted(counted))));
     events.extend(notes().take(FIRST_NOTES));
     events
 }

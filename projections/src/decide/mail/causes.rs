@@ -101,7 +101,7 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
             && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
-        AttackEvent::StrikesCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
+        AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
     }
 }
 

@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressBlocked, AddressDenied, AddressReleased, AttackEvent, AttackKind, AttackObserved,
     BlockReason, DenyReason, DenylistEvent, Event, Evidence, NoteObserved, PhonesSpared, ReleaseCause, Rule,
-    RuleMode, Sanction, Scope, StrikeDelta, StrikesCounted,
+    RuleMode, Sanction, Scope, AuthFailureDelta, AuthFailuresCounted,
 };
 use log_format::ids::{BlockId, CommandId, HostId};
 use log_format::time::Timestamp;
@@ -22,7 +22,7 @@ use super::lists;
 use super::presets::Preset;
 use super::seen::Seen;
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
-use super::strikes::{STRIKE_WINDOW, Tally};
+use super::auth_failures::{AUTH_FAILURE_WINDOW, Tally};
 use crate::address::canonical;
 use crate::block_table::blockable;
 use crate::decide::command::{BlockItem, MAX_BATCH, block_id};
@@ -34,7 +34,7 @@ pub const MAX_RELEASES: usize = 512;
 
 /// Maximum age of a strike when its sensor reports it: it waits a second for a success, and then
 /// for the next report.
-const STRIKE_DELAY: Duration = Duration::from_secs(2);
+const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(2);
 /// Proven blocks of an address after which the next one counts as corroborated.
 const CORROBORATING_BLOCKS: u32 = 3;
 
@@ -75,7 +75,7 @@ pub(in crate::decide) fn observe(
 ) -> Vec<Event> {
     match event {
         AttackEvent::Observed(observed) => report_attack(model, observed, observer, at),
-        AttackEvent::StrikesCounted(counted) => count_strikes(model, counted, observer, at),
+        AttackEvent::AuthFailuresCounted(counted) => count_auth_failures(model, counted, observer, at),
         AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
@@ -133,17 +133,17 @@ fn aimed(source: IpAddr, scope: Scope, due: Due) -> (IpAddr, Scope) {
 }
 
 /// Records strikes, and blocks each source whose strikes on all hosts now trigger the rule.
-fn count_strikes(
+fn count_auth_failures(
     model: &Model,
-    counted: StrikesCounted,
+    counted: AuthFailuresCounted,
     (block, seen): (BlockId, Observer),
     at: Timestamp,
 ) -> Vec<Event> {
-    let deltas: Vec<StrikeDelta> = counted
+    let deltas: Vec<AuthFailureDelta> = counted
         .deltas
         .into_iter()
-        .take(StrikesCounted::MAX_DELTAS)
-        .map(|delta| StrikeDelta { source: canonical(delta.source), ..delta })
+        .take(AuthFailuresCounted::MAX_DELTAS)
+        .map(|delta| AuthFailureDelta { source: canonical(delta.source), ..delta })
         .collect();
     let limit = model.settings.bad_registrations_per_minute;
     let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
@@ -153,18 +153,18 @@ fn count_strikes(
         // The sum names no system, so its block would cut off the phones that work from the source.
         .filter(|(source, _)| is_enforced && model.known_sources.of(*source, at).next().is_none())
         .filter_map(|(source, added)| {
-            let tally = model.strikes.tally(source, at).and(added);
+            let tally = model.auth_failures.tally(source, at).and(added);
             let evidence = tally.triggers(limit)?;
             let due = due(Sanction::Block, evidence)?;
-            let reason = strikes_reason(source, evidence, tally.total());
+            let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
             let sanction = sanction(model, (Offence { source, scope, due, reason, block, seen }, source), at);
-            let ended = super::unblocks::end_for_attack(model, source, None, seen.at.before(STRIKE_DELAY));
+            let ended = super::unblocks::end_for_attack(model, source, None, seen.at.before(AUTH_FAILURE_DELAY));
             Some(sanction.map(Event::Denylist).into_iter().chain(ended))
         })
         .flatten()
         .collect();
-    let fact = Event::from(StrikesCounted { deltas });
+    let fact = Event::from(AuthFailuresCounted { deltas });
     std::iter::once(fact).chain(triggered).collect()
 }
 
@@ -174,20 +174,20 @@ fn count_strikes(
 /// source do not count either.
 pub(in crate::decide) fn countable(
     addresses: &Addresses,
-    deltas: &[StrikeDelta],
+    deltas: &[AuthFailureDelta],
     host: HostId,
     (observed_at, at): (Timestamp, Timestamp),
 ) -> Vec<(IpAddr, Tally)> {
     let mut sums: Vec<(IpAddr, Tally)> = Vec::new();
-    if STRIKE_WINDOW < at.since(observed_at) {
+    if AUTH_FAILURE_WINDOW < at.since(observed_at) {
         return sums;
     }
     // All other rules are triggered by a single host, so there is nothing to sum.
     let summed = deltas.iter().filter(|delta| delta.rule == Rule::BadRegistrations);
-    sums.extend(summed.map(|StrikeDelta { source, rule: _, proven, unproven }| {
+    sums.extend(summed.map(|AuthFailureDelta { source, rule: _, proven, unproven }| {
         (*source, Tally::reported(*proven, *unproven, host))
     }));
-    sums.retain(|(source, _)| !addresses.is_forgiven(*source, observed_at.before(STRIKE_DELAY), at));
+    sums.retain(|(source, _)| !addresses.is_forgiven(*source, observed_at.before(AUTH_FAILURE_DELAY), at));
     sums.sort_by_key(|(source, _)| *source);
     sums.dedup_by(|(source, added), (kept, sum)| {
         let is_same = source == kept;
@@ -449,7 +449,7 @@ fn dynamic_block(
 
 /// The reason for a block that no single packet triggered. It has no victim, which the unspecified
 /// address expresses.
-fn strikes_reason(source: IpAddr, evidence: Evidence, count: u32) -> BlockReason {
+fn auth_failures_reason(source: IpAddr, evidence: Evidence, count: u32) -> BlockReason {
     let victim = match source {
         IpAddr::V4(_) => IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::V6(std::net::Ipv6Addr::UNSPECIFIED),

@@ -16,7 +16,7 @@ pub(super) mod sealed_urls;
 mod seen;
 pub(super) mod settings;
 pub(super) mod known_sources;
-pub(super) mod strikes;
+pub(super) mod auth_failures;
 pub(super) mod unblocks;
 
 // What the rest of the crate and other crates use; `decide` shows all of it.
@@ -40,4 +40,4 @@ pub use self::known_sources::{
     MAX_PARTNERS, MAX_SPARED, MAX_KNOWN_SOURCE_PAIRS, MAX_KNOWN_SOURCE_REMOVALS, PARTNER_LASTS, KnownSourceState,
     REMOVAL_LASTS, KnownSourceRemoval, KnownSources,
 };
-pub use self::strikes::{MAX_STRIKING_SOURCES, STRIKE_WINDOW};
+pub use self::auth_failures::{MAX_STRIKING_SOURCES, AUTH_FAILURE_WINDOW};

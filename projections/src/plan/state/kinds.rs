@@ -115,7 +115,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         }
         Kind::RecordCarried => Keeping::Not("it is carried on with the audit log"),
         Kind::AttackObserved
-        | Kind::StrikesCounted
+        | Kind::AuthFailuresCounted
         | Kind::NoteObserved
         | Kind::KnownSourcesSeen
         | Kind::PhonesSpared

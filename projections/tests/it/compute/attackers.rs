@@ -6,7 +6,7 @@ use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::desired;
 
 use super::*;
-use crate::world::{THIS, attack, strikes};
+use crate::world::{THIS, attack, auth_failures};
 
 const OUTSIDE: [u8; 4] = [192, 0, 2, 5];
 
@@ -78,7 +78,7 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
 #[test]
 fn the_block_of_a_server_never_becomes_permanent_and_that_of_a_port_stays_at_its_victim() {
     let mut cluster = Cluster::new().with_customers();
-    assert_eq!(cluster.world.observe(1, strikes(cluster.address_of("hacked"), 50, 0)).len(), 1);
+    assert_eq!(cluster.world.observe(1, auth_failures(cluster.address_of("hacked"), 50, 0)).len(), 1);
     cluster.guess_at(cluster.address_of("victim"), Scope::AddressPort(5060), Sanction::Block);
     assert_eq!(cluster.closed_servers(THIS), ["victim"]);
     for _ in 0..6 {

@@ -47,7 +47,8 @@ pub(super) enum Report {
     /// The capture is open, with a buffer of so many MiB.
     Capturing(i32),
     Found(Box<Finding>),
-    Strikes(Vec<Rejection>),
+    #[serde(rename = "Strikes")]
+    AuthFailures(Vec<Rejection>),
     #[serde(rename = "Standing")]
     KnownSource(Vec<KnownSource>),
     Registered(Vec<IpAddr>),

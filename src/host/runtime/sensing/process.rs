@@ -29,7 +29,7 @@ use crate::runtime::workers::job::Job;
 use crate::runtime::workers::worker::{Link, Starting};
 
 /// How often strikes below the threshold are reported.
-const STRIKES_EVERY: Duration = Duration::from_millis(500);
+const AUTH_FAILURES_EVERY: Duration = Duration::from_millis(500);
 /// How often active and flooded telephone systems are listed.
 const SYSTEMS_EVERY: Duration = Duration::from_secs(5);
 /// How often a filter is tried again that the kernel has refused.
@@ -102,7 +102,7 @@ impl Sensor {
             clocks: Clocks::start_at(settings.now),
             findings: Vec::new(),
             guest_reports: HeldReports::default(),
-            next_report: STRIKES_EVERY,
+            next_report: AUTH_FAILURES_EVERY,
             next_systems: Duration::ZERO,
             lost: 0,
             panics: 0,
@@ -174,7 +174,7 @@ impl Sensor {
             self.report_signals(SIGNALS_AT_ONCE)?;
             return Ok(Due::No);
         }
-        self.next_report = now.monotonic + STRIKES_EVERY;
+        self.next_report = now.monotonic + AUTH_FAILURES_EVERY;
         self.engine.idle(now.wall, &mut self.findings);
         self.report_findings()?;
         self.report_counts(now.wall)?;
@@ -196,9 +196,9 @@ impl Sensor {
     }
 
     fn report_counts(&mut self, now: Timestamp) -> io::Result<()> {
-        let (strikes, registered) = (self.engine.drain_strikes(now), self.engine.drain_registered());
-        if !strikes.is_empty() {
-            self.host.send(&Report::Strikes(strikes))?;
+        let (auth_failures, registered) = (self.engine.drain_auth_failures(now), self.engine.drain_registered());
+        if !auth_failures.is_empty() {
+            self.host.send(&Report::AuthFailures(auth_failures))?;
         }
         let known_sources = self.engine.drain_known_sources(now);
         if !known_sources.is_empty() {

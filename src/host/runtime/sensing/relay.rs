@@ -15,7 +15,7 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
 use config::{Config, SensorConfig};
-use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, KnownSourcesSeen, StrikesCounted};
+use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, KnownSourcesSeen, AuthFailuresCounted};
 use node::wire::Warning;
 use node::{Input, Observation};
 use projections::decide::{Closed, Pair};
@@ -290,10 +290,10 @@ impl Relay {
                     });
                 }
             },
-            Report::Strikes(rejections) => {
+            Report::AuthFailures(rejections) => {
                 let deltas = duplicates().sum(self.number, &rejections, now);
                 if !deltas.is_empty() {
-                    let fact = AttackEvent::StrikesCounted(StrikesCounted { deltas });
+                    let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas });
                     self.observe(Observation { observed_at: now, fact });
                 }
             }

@@ -1,7 +1,7 @@
 //! Strikes of the last minute by source, summed over all hosts: nine a minute on each of four hosts
 //! make thirty-six.
 //!
-//! Only [`StrikesCounted`](log_format::event::StrikesCounted) adds strikes. A sensor that triggers
+//! Only [`AuthFailuresCounted`](log_format::event::StrikesCounted) adds strikes. A sensor that triggers
 //! the rule by itself reports the same strikes there too, so its
 //! [`AttackObserved`](log_format::event::AttackObserved) must not add them again.
 
@@ -18,12 +18,12 @@ use super::seen::Seen;
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// How long a strike counts.
-pub const STRIKE_WINDOW: Duration = Duration::from_secs(60);
+pub const AUTH_FAILURE_WINDOW: Duration = Duration::from_secs(60);
 /// Maximum sources. Proven ones cannot be forged, so they are real machines; of the others, the one
 /// that has been quiet longest is dropped.
 pub const MAX_STRIKING_SOURCES: usize = 65_536;
 
-const WINDOW_SECONDS: u64 = STRIKE_WINDOW.as_secs();
+const WINDOW_SECONDS: u64 = AUTH_FAILURE_WINDOW.as_secs();
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// A source's strikes within a time.
@@ -109,7 +109,8 @@ impl Window {
 
 /// All sources with strikes that still count.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Strikes {
+#[serde(rename = "Strikes")]
+pub(crate) struct AuthFailures {
     sources: BTreeMap<IpAddr, Window>,
     /// Both derived from `sources`: by the second of the last strike.
     weak_ages: BTreeSet<(u64, IpAddr)>,
@@ -118,7 +119,7 @@ pub(crate) struct Strikes {
     evicted: u64,
 }
 
-impl Strikes {
+impl AuthFailures {
     /// A source's strikes within the window that ends at `now`.
     pub(crate) fn tally(&self, source: IpAddr, now: Timestamp) -> Tally {
         self.sources.get(&source).map_or(Tally::NOTHING, |window| window.tally(second_of(now)))
@@ -249,7 +250,7 @@ impl Canonical for Window {
     }
 }
 
-impl Canonical for Strikes {
+impl Canonical for AuthFailures {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { sources, weak_ages: _, proven_ages: _, evicted } = self;
         sources.put(out);
@@ -274,41 +275,41 @@ mod tests {
     }
 
     #[test]
-    fn strikes_count_for_a_minute_at_most() {
-        let mut strikes = Strikes::default();
+    fn auth_failures_count_for_a_minute_at_most() {
+        let mut auth_failures = AuthFailures::default();
         for second in 0..120_u64 {
-            strikes.add(vec![(source(1), proven(1))], Timestamp::from_seconds(1_000 + second));
+            auth_failures.add(vec![(source(1), proven(1))], Timestamp::from_seconds(1_000 + second));
         }
-        let at = |second: u64| strikes.tally(source(1), Timestamp::from_seconds(second)).proven;
+        let at = |second: u64| auth_failures.tally(source(1), Timestamp::from_seconds(second)).proven;
         assert_eq!((at(1_119), at(1_149), at(1_178), at(1_179)), (60, 30, 1, 0));
     }
 
     #[test]
     fn sources_are_bounded_and_proven_ones_stay() {
-        let mut strikes = Strikes::default();
+        let mut auth_failures = AuthFailures::default();
         let now = Timestamp::from_seconds(1_000);
         let limit = u32::try_from(MAX_STRIKING_SOURCES).unwrap();
-        strikes.add(vec![(source(0), proven(5))], now);
-        (1..limit).for_each(|number| strikes.add(vec![(source(number), unproven(5))], now));
-        strikes.add(vec![(source(limit), unproven(5))], now);
-        strikes.add(vec![(source(limit + 1), proven(5))], now);
-        assert_eq!(strikes.sources.len(), MAX_STRIKING_SOURCES);
-        assert_eq!(strikes.evicted(), 2);
-        assert_eq!(strikes.tally(source(0), now).proven, 5);
-        assert_eq!(strikes.tally(source(limit + 1), now).proven, 5);
+        auth_failures.add(vec![(source(0), proven(5))], now);
+        (1..limit).for_each(|number| auth_failures.add(vec![(source(number), unproven(5))], now));
+        auth_failures.add(vec![(source(limit), unproven(5))], now);
+        auth_failures.add(vec![(source(limit + 1), proven(5))], now);
+        assert_eq!(auth_failures.sources.len(), MAX_STRIKING_SOURCES);
+        assert_eq!(auth_failures.evicted(), 2);
+        assert_eq!(auth_failures.tally(source(0), now).proven, 5);
+        assert_eq!(auth_failures.tally(source(limit + 1), now).proven, 5);
         let later = Timestamp::from_seconds(1_060);
-        strikes.add(vec![(source(7), proven(1))], later);
-        assert_eq!(strikes.sources.len(), 1, "what no longer counts is forgotten");
+        auth_failures.add(vec![(source(7), proven(1))], later);
+        assert_eq!(auth_failures.sources.len(), 1, "what no longer counts is forgotten");
     }
 
     #[test]
     fn a_weak_source_never_takes_a_proven_ones_place() {
-        let mut strikes = Strikes::default();
+        let mut auth_failures = AuthFailures::default();
         let now = Timestamp::from_seconds(1_000);
         let limit = u32::try_from(MAX_STRIKING_SOURCES).unwrap();
-        (0..limit).for_each(|number| strikes.add(vec![(source(number), proven(1))], now));
-        strikes.add(vec![(source(limit), unproven(1))], now);
-        assert_eq!(strikes.tally(source(limit), now), Tally::NOTHING);
-        assert_eq!(strikes.evicted(), 1);
+        (0..limit).for_each(|number| auth_failures.add(vec![(source(number), proven(1))], now));
+        auth_failures.add(vec![(source(limit), unproven(1))], now);
+        assert_eq!(auth_failures.tally(source(limit), now), Tally::NOTHING);
+        assert_eq!(auth_failures.evicted(), 1);
     }
 }

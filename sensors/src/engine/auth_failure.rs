@@ -12,7 +12,7 @@ use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
 use crate::detect::protected::Exemption;
 use crate::detect::reports::VerdictScope;
-use crate::detect::strikes::Strike;
+use crate::detect::auth_failures::AuthFailure;
 use crate::detect::targets::Level;
 use crate::detect::{Attempt, Ambiguity, Strength, Subject, line};
 use crate::keyed::Purpose;
@@ -69,7 +69,7 @@ impl<'a, 'b> Rejected<'a, 'b> {
 impl Engine {
     /// Counts a rejected password, unless it has an excuse.
     #[inline(never)]
-    pub(super) fn strike(
+    pub(super) fn auth_failure(
         &mut self,
         rejected: &Rejected<'_, '_>,
         (mut strength, ambiguity): (Strength, Ambiguity),
@@ -103,12 +103,12 @@ impl Engine {
             );
         }
         facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
-        let strike = self.strike_of(rejected, (strength, ambiguity), facts.neighbours.port);
+        let auth_failure = self.auth_failure_of(rejected, (strength, ambiguity), facts.neighbours.port);
         let (policy, ends) = (&self.prepared.policy, (path.source, path.victim));
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
-        let Some(outcome) = self.bad_registrations.strike(ends, (strike, facts), is_on) else { return };
-        self.statistics.strikes += u64::from(outcome.is_new);
+        let Some(outcome) = self.bad_registrations.auth_failure(ends, (auth_failure, facts), is_on) else { return };
+        self.statistics.auth_failures += u64::from(outcome.is_new);
         self.has_suspect |= outcome.is_near;
         if facts.is_known {
             self.bad_registrations.note_user(ends, facts, rejected.owner().user);
@@ -128,20 +128,20 @@ impl Engine {
         if let Some(triggered) = outcome.triggered {
             self.act_on(rejected, facts, (triggered, &outcome), findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
-            self.unknown_sources_failed(rejected, (&outcome, strike.is_in_use), findings);
+            self.unknown_sources_failed(rejected, (&outcome, auth_failure.is_in_use), findings);
         }
     }
 
-    fn strike_of(
+    fn auth_failure_of(
         &self,
         rejected: &Rejected<'_, '_>,
         (strength, ambiguity): (Strength, Ambiguity),
         port: Port,
-    ) -> Strike {
+    ) -> AuthFailure {
         let Rejected { seen, attempt, message, .. } = *rejected;
         let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
         let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
-        Strike {
+        AuthFailure {
             at: seen.now,
             account: attempt.account as u32,
             users: attempt.users,

@@ -12,7 +12,7 @@ use super::meter::Sliding;
 use super::{Ambiguity, Strength, Subject};
 
 /// Initial room for strikes, enough for a mistyped password.
-const FEW_STRIKES: usize = 4;
+const FEW_AUTH_FAILURES: usize = 4;
 /// Accounts of a source that are counted by themselves, and so may be forgotten lines. Further ones
 /// are counted together.
 pub(super) const MAX_TRACKED_ACCOUNTS: usize = 8;
@@ -44,7 +44,7 @@ const _: () = assert!(MOST_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX a
 #[derive(Default, Clone)]
 pub(super) struct Striker {
     /// Strikes within the minute, oldest first.
-    strikes: VecDeque<Strike>,
+    auth_failures: VecDeque<AuthFailure>,
     /// At most [`LINES`], and one for all further accounts.
     by_account: Vec<AccountFailures>,
     /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
@@ -60,7 +60,7 @@ pub(super) struct Striker {
 
 /// A rejected password. Its numbers are hashes, as in [`super::Attempt`].
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Strike {
+pub(crate) struct AuthFailure {
     pub(crate) at: Timestamp,
     pub(crate) account: u32,
     pub(crate) users: u32,
@@ -81,7 +81,7 @@ pub(crate) struct Strike {
 }
 
 /// A source may have hundreds of them.
-const _: () = assert!(size_of::<Strike>() == 32);
+const _: () = assert!(size_of::<AuthFailure>() == 32);
 
 /// The time over which a rule counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,7 +147,7 @@ struct Gaps {
     squares: u64,
 }
 
-impl Strike {
+impl AuthFailure {
     pub(super) const fn is_repeated(&self) -> bool {
         0 < self.earlier
     }
@@ -191,65 +191,65 @@ impl Striker {
     /// Adds a strike and returns it; `None` if it is the last one again, seen at the address to
     /// which it was translated. At most `room` strikes are held. If `keeps_proven`, unproven ones
     /// cannot push the others out.
-    pub(super) fn add(&mut self, mut strike: Strike, (room, keeps_proven): (usize, bool)) -> Option<Strike> {
+    pub(super) fn add(&mut self, mut auth_failure: AuthFailure, (room, keeps_proven): (usize, bool)) -> Option<AuthFailure> {
         let is_seen =
-            |known: &&mut Strike| known.message == strike.message && known.account != strike.account;
-        if let Some(known) = self.strikes.iter_mut().rev().take(FEW_STRIKES).find(is_seen) {
+            |known: &&mut AuthFailure| known.message == auth_failure.message && known.account != auth_failure.account;
+        if let Some(known) = self.auth_failures.iter_mut().rev().take(FEW_AUTH_FAILURES).find(is_seen) {
             known.message = !known.message;
             return None;
         }
         while self
-            .strikes
-            .pop_front_if(|oldest| Span::Minute.length() <= strike.at.since(oldest.at))
+            .auth_failures
+            .pop_front_if(|oldest| Span::Minute.length() <= auth_failure.at.since(oldest.at))
             .is_some()
         {}
-        if self.strikes.is_empty() {
-            self.run_since = strike.at;
+        if self.auth_failures.is_empty() {
+            self.run_since = auth_failure.at;
             self.run = 0;
             self.valid_nonces = 0;
         }
         self.run = self.run.saturating_add(1);
-        while room <= self.strikes.len() {
-            let is_spare = |known: &Strike| !keeps_proven || known.strength != Strength::Proven;
-            self.strikes.remove(self.strikes.iter().position(is_spare).unwrap_or(0))?;
+        while room <= self.auth_failures.len() {
+            let is_spare = |known: &AuthFailure| !keeps_proven || known.strength != Strength::Proven;
+            self.auth_failures.remove(self.auth_failures.iter().position(is_spare).unwrap_or(0))?;
         }
-        if self.strikes.len() == self.strikes.capacity() {
+        if self.auth_failures.len() == self.auth_failures.capacity() {
             // Doubles the room, up to the maximum.
-            self.strikes.reserve_exact(self.strikes.len().max(FEW_STRIKES).min(room - self.strikes.len()));
+            self.auth_failures.reserve_exact(self.auth_failures.len().max(FEW_AUTH_FAILURES).min(room - self.auth_failures.len()));
         }
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
-        let step = |strike: &Strike| (strike.name, strike.ambiguity == Ambiguity::OtherRealm);
-        let earlier = self.strikes.iter().filter(|known| step(known) == step(&strike)).count();
-        strike.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
-        if self.may_be_barred(&strike) {
-            strike.ambiguity = Ambiguity::Barred;
+        let step = |auth_failure: &AuthFailure| (auth_failure.name, auth_failure.ambiguity == Ambiguity::OtherRealm);
+        let earlier = self.auth_failures.iter().filter(|known| step(known) == step(&auth_failure)).count();
+        auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
+        if self.may_be_barred(&auth_failure) {
+            auth_failure.ambiguity = Ambiguity::Barred;
         }
-        let index = self.index_for(strike)?;
+        let index = self.index_for(auth_failure)?;
         let tracked = self.by_account.get_mut(index)?;
         if tracked.last == Timestamp::ZERO {
             // An account that gets its line late must not look as if it had just begun. At a phone's
             // port, where new ones are spared, another spelling does not make it new either.
-            let is_same = |known: &&Strike| {
-                known.account == strike.account
-                    || (strike.is_at_phone && known.name == strike.name && known.port != strike.port)
+            let is_same = |known: &&AuthFailure| {
+                known.account == auth_failure.account
+                    || (auth_failure.is_at_phone && known.name == auth_failure.name && known.port != auth_failure.port)
             };
-            self.strikes.iter().filter(is_same).for_each(|known| tracked.follow(known));
+            self.auth_failures.iter().filter(is_same).for_each(|known| tracked.follow(known));
         }
-        tracked.add(strike, self.strikes.iter().filter(|known| known.account == strike.account).count() + 1);
-        self.strikes.push_back(strike);
-        self.note_name(strike);
-        Some(strike)
+        tracked.add(auth_failure, self.auth_failures.iter().filter(|known| known.account == auth_failure.account).count() + 1);
+        self.auth_failures.push_back(auth_failure);
+        self.note_name(auth_failure);
+        Some(auth_failure)
     }
 
     /// Whether a strike may be a barred call of an account that has not been seen to work: the only
     /// account that fails is refused once more, at the pace of a person.
-    fn may_be_barred(&self, strike: &Strike) -> bool {
+    fn may_be_barred(&self, auth_failure: &AuthFailure) -> bool {
         let is_paced =
-            |tracked: &AccountFailures| tracked.account == Some(strike.account) && RETRY_GAP <= strike.at.since(tracked.last);
-        strike.ambiguity == Ambiguity::Call
-            && strike.strength == Strength::Proven
+            |tracked: &AccountFailures| tracked.account == Some(auth_failure.account) && RETRY_GAP <= auth_failure.at.since(tracked.last);
+        auth_failure.ambiguity == Ambiguity::Call
+            && auth_failure.strength == Strength::Proven
             && self.by_account.iter().any(is_paced)
-            && self.strikes.iter().all(|known| known.account == strike.account)
+            && self.auth_failures.iter().all(|known| known.account == auth_failure.account)
     }
 
     /// When the strikes began that have followed each other within a minute, and their number.
@@ -269,24 +269,24 @@ impl Striker {
     /// The place of the line that a strike counts for, new if need be. One that has been silent for an
     /// hour makes room, and any other for a line at a phone's port. It then counts on with the
     /// further accounts.
-    fn index_for(&mut self, strike: Strike) -> Option<usize> {
-        let account = Some(strike.account);
+    fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
+        let account = Some(auth_failure.account);
         let named = self.by_account.iter().enumerate().filter(|(_, tracked)| tracked.account.is_some());
         if named.clone().count() < MAX_TRACKED_ACCOUNTS || named.clone().any(|(_, tracked)| tracked.account == account) {
-            return Some(self.enter(AccountFailures::new(account, strike)));
+            return Some(self.enter(AccountFailures::new(account, auth_failure)));
         }
         let yields =
-            |tracked: &AccountFailures| !tracked.is_within(Span::Hour, strike.at) || (strike.is_at_phone && !tracked.is_at_phone);
+            |tracked: &AccountFailures| !tracked.is_within(Span::Hour, auth_failure.at) || (auth_failure.is_at_phone && !tracked.is_at_phone);
         let Some((index, _)) = named.filter(|(_, tracked)| yields(tracked)).min_by_key(|(_, tracked)| tracked.last)
         else {
-            return Some(self.enter(AccountFailures::new(None, strike)));
+            return Some(self.enter(AccountFailures::new(None, auth_failure)));
         };
         let gone = self.by_account.swap_remove(index);
-        let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, strike) });
+        let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, auth_failure) });
         let others = self.by_account.get_mut(others)?;
         others.port = others.port.filter(|_| others.port == gone.port);
-        others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, strike.at)), strike.at);
-        Some(self.enter(AccountFailures::new(account, strike)))
+        others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, auth_failure.at)), auth_failure.at);
+        Some(self.enter(AccountFailures::new(account, auth_failure)))
     }
 
     /// The place of the line with the account of this one, which is added if there is none.
@@ -311,12 +311,12 @@ impl Striker {
         tracked.map_or(Pace::Guessing, |tracked| tracked.pace)
     }
 
-    fn note_name(&mut self, strike: Strike) {
-        if Span::Hour.length() <= strike.at.since(self.named_at) {
-            (self.names, self.named_at) = (Vec::new(), strike.at);
+    fn note_name(&mut self, auth_failure: AuthFailure) {
+        if Span::Hour.length() <= auth_failure.at.since(self.named_at) {
+            (self.names, self.named_at) = (Vec::new(), auth_failure.at);
         }
-        if self.names.len() < NAMES && !self.names.contains(&strike.name) && !strike.is_step() {
-            self.names.push(strike.name);
+        if self.names.len() < NAMES && !self.names.contains(&auth_failure.name) && !auth_failure.is_step() {
+            self.names.push(auth_failure.name);
         }
     }
 
@@ -332,26 +332,26 @@ impl Striker {
     /// Clears the strikes of requests for these users after one of them got through; after a
     /// registration also all others of its account. Returns whether there were any.
     pub(super) fn clear(&mut self, (account, users): (u32, u32), is_registered: bool) -> bool {
-        let (before, by_account) = (self.strikes.len(), &mut self.by_account);
-        self.strikes.retain(|strike| {
-            let is_of_account = strike.account == account;
-            let is_cleared = (strike.users == users && (is_of_account || strike.ambiguity == Ambiguity::OtherRealm))
+        let (before, by_account) = (self.auth_failures.len(), &mut self.by_account);
+        self.auth_failures.retain(|auth_failure| {
+            let is_of_account = auth_failure.account == account;
+            let is_cleared = (auth_failure.users == users && (is_of_account || auth_failure.ambiguity == Ambiguity::OtherRealm))
                 || (is_registered && is_of_account);
-            let index = Self::index(by_account, strike.account).filter(|_| is_cleared);
-            index.and_then(|index| by_account.get_mut(index)).into_iter().for_each(|tracked| tracked.take_back(strike));
+            let index = Self::index(by_account, auth_failure.account).filter(|_| is_cleared);
+            index.and_then(|index| by_account.get_mut(index)).into_iter().for_each(|tracked| tracked.take_back(auth_failure));
             !is_cleared
         });
         self.by_account.retain(|tracked| !is_registered || tracked.account != Some(account));
-        self.strikes.len() < before
+        self.auth_failures.len() < before
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.strikes.is_empty() && self.by_account.is_empty()
+        self.auth_failures.is_empty() && self.by_account.is_empty()
     }
 
     /// The strikes of the last minute.
-    pub(super) fn recent(&self) -> impl Iterator<Item = &Strike> + Clone {
-        self.strikes.iter()
+    pub(super) fn recent(&self) -> impl Iterator<Item = &AuthFailure> + Clone {
+        self.auth_failures.iter()
     }
 
     /// The lines with a strike within this time.
@@ -360,17 +360,17 @@ impl Striker {
     }
 
     /// The strikes of the last minute that `is_wanted`.
-    pub(super) fn sum_of(&self, is_wanted: impl Fn(&Strike) -> bool) -> Sum {
-        let are_steps = self.strikes.iter().all(Strike::is_step);
-        let wanted = self.strikes.iter().filter(|strike| is_wanted(strike));
-        wanted.fold(Sum::default(), |sum, strike| sum.and(strike.weight(are_steps)))
+    pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> Sum {
+        let are_steps = self.auth_failures.iter().all(AuthFailure::is_step);
+        let wanted = self.auth_failures.iter().filter(|auth_failure| is_wanted(auth_failure));
+        wanted.fold(Sum::default(), |sum, auth_failure| sum.and(auth_failure.weight(are_steps)))
     }
 
     /// The strikes of lines up to this pace. With a port, those that are known to come from there.
     pub(super) fn sum(&self, (port, pace): (Option<u16>, Pace), span: Span, now: Timestamp) -> Sum {
         if span == Span::Minute {
-            let counts = |strike: &Strike| pace == Pace::Steady || self.pace(strike.account) <= pace;
-            return self.sum_of(|strike| port.is_none_or(|port| strike.port == port) && counts(strike));
+            let counts = |auth_failure: &AuthFailure| pace == Pace::Steady || self.pace(auth_failure.account) <= pace;
+            return self.sum_of(|auth_failure| port.is_none_or(|port| auth_failure.port == port) && counts(auth_failure));
         }
         let there =
             self.by_account.iter().filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
@@ -403,8 +403,8 @@ impl Striker {
 }
 
 impl AccountFailures {
-    fn new(account: Option<u32>, strike: Strike) -> Self {
-        let (port, Strike { is_connected, is_at_phone, .. }) = (NonZeroU16::new(strike.port), strike);
+    fn new(account: Option<u32>, auth_failure: AuthFailure) -> Self {
+        let (port, AuthFailure { is_connected, is_at_phone, .. }) = (NonZeroU16::new(auth_failure.port), auth_failure);
         let (sums, gaps) = Default::default();
         Self {
             account,
@@ -423,19 +423,19 @@ impl AccountFailures {
     }
 
     /// Notes from where and when a strike came.
-    fn follow(&mut self, strike: &Strike) {
-        self.port = self.port.filter(|port| port.get() == strike.port);
-        self.is_connected &= strike.is_connected;
+    fn follow(&mut self, auth_failure: &AuthFailure) {
+        self.port = self.port.filter(|port| port.get() == auth_failure.port);
+        self.is_connected &= auth_failure.is_connected;
         if self.last != Timestamp::ZERO {
-            self.gaps.add(strike.at.since(self.last));
+            self.gaps.add(auth_failure.at.since(self.last));
         }
-        self.last = strike.at;
+        self.last = auth_failure.at;
     }
 
     /// Adds a strike, with which the account has had `recent` within the minute.
-    fn add(&mut self, strike: Strike, recent: usize) {
-        self.count([strike.weight(true); 2], strike.at);
-        self.follow(&strike);
+    fn add(&mut self, auth_failure: AuthFailure, recent: usize) {
+        self.count([auth_failure.weight(true); 2], auth_failure.at);
+        self.follow(&auth_failure);
         let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
         self.pace = match self.gaps.count + 1 {
             _ if !is_one_device
@@ -446,7 +446,7 @@ impl AccountFailures {
             }
             1 => Pace::First,
             ..STEADY_TRIES => Pace::Slow,
-            _ if strike.is_in_use || self.gaps.are_even() => Pace::Steady,
+            _ if auth_failure.is_in_use || self.gaps.are_even() => Pace::Steady,
             _ => Pace::Guessing,
         };
     }
@@ -459,8 +459,8 @@ impl AccountFailures {
         }
     }
 
-    fn take_back(&mut self, strike: &Strike) {
-        let Sum { halves, proven_halves } = strike.weight(true);
+    fn take_back(&mut self, auth_failure: &AuthFailure) {
+        let Sum { halves, proven_halves } = auth_failure.weight(true);
         for [all, proven] in &mut self.sums {
             all.take_back(halves as u16);
             proven.take_back(proven_halves as u16);
