@@ -16,7 +16,7 @@ use crate::console::ConsoleFiles;
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
-use crate::rate_limit::{Act, Ration, Rations};
+use crate::rate_limit::{Act, RateLimitKey, RateLimiter};
 use crate::request::RequestIds;
 use crate::searches::Searches;
 use crate::sign_ins::SignIns;
@@ -72,7 +72,7 @@ pub(crate) struct App {
     pub(crate) certificates: crate::tls::ByName,
     sign_ins: Mutex<SignIns>,
     notes: Mutex<Notes>,
-    rations: Mutex<Rations>,
+    rate_limiter: Mutex<RateLimiter>,
     /// When the log has last recorded that a caller reads a system's calls, or also its messages.
     pub(crate) call_readings: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
     /// Connections that were closed because no place was free.
@@ -123,7 +123,7 @@ impl App {
             certificates: Default::default(),
             sign_ins: Mutex::default(),
             notes: Mutex::default(),
-            rations: Mutex::default(),
+            rate_limiter: Mutex::default(),
             call_readings: Mutex::default(),
             refused_connections: AtomicU64::new(0),
             subscribers,
@@ -143,13 +143,13 @@ impl App {
 
     /// Takes one of the rations of a user and of a customer's partitions, if one is left.
     pub(crate) fn take(&self, act: Act, user: UserId, partitions: &[String]) -> bool {
-        lock(&self.rations).take_for(act, Some(user), partitions, self.clock())
+        lock(&self.rate_limiter).take_for(act, Some(user), partitions, self.clock())
     }
 
     /// Counts a connection that found no place, and logs that once a minute.
     pub(crate) fn count_refused(&self, remote: SocketAddr) {
         let total = self.refused_connections.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        if lock(&self.rations).take(Ration::ConnectionWarnings, self.clock()) {
+        if lock(&self.rate_limiter).take(RateLimitKey::ConnectionWarnings, self.clock()) {
             tracing::warn!(%remote, total, "too many connections to the console; new ones are refused");
         }
     }

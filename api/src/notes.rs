@@ -8,7 +8,7 @@ use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
 use projections::decide::{CommandBody, customer_partitions};
 use tokio::time::Instant;
 
-use crate::rate_limit::{Act, Ration, Rations};
+use crate::rate_limit::{Act, RateLimitKey, RateLimiter};
 
 /// Notes that wait.
 const MOST_WAITING: usize = 4_096;
@@ -19,7 +19,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
     waiting: VecDeque<RequestNoted>,
-    rations: Rations,
+    rate_limiter: RateLimiter,
     /// The last note beyond a ration with the count of the others, and when it is due.
     beyond: Option<(RequestNoted, Instant)>,
     /// One for each token at most.
@@ -29,7 +29,7 @@ pub(crate) struct Notes {
 
 impl Notes {
     pub(crate) fn push(&mut self, note: RequestNoted, now: Instant) {
-        if self.waiting.len() < MOST_WAITING && (note.code.is_empty() || self.take_ration(&note, now)) {
+        if self.waiting.len() < MOST_WAITING && (note.code.is_empty() || self.try_acquire(&note, now)) {
             return self.waiting.push_back(note);
         }
         let (left_out, due) =
@@ -58,13 +58,13 @@ impl Notes {
         counted.or_else(|| self.waiting.pop_front()).map(CommandBody::account)
     }
 
-    fn take_ration(&mut self, note: &RequestNoted, now: Instant) -> bool {
+    fn try_acquire(&mut self, note: &RequestNoted, now: Instant) -> bool {
         let user = note.caller.user.as_ref();
         if note.requested.is_none() {
-            return self.rations.take(user.map_or(Ration::Anonymous, |_| Ration::Guessers), now);
+            return self.rate_limiter.take(user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::Guessers), now);
         }
         let partitions = user.map(|user| customer_partitions(&user.partitions)).unwrap_or_default();
-        self.rations.take_for(Act::Refusal, user.map(|user| user.id), partitions, now)
+        self.rate_limiter.take_for(Act::Refusal, user.map(|user| user.id), partitions, now)
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) enum Act {
 
 /// What is rationed at a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ration {
+pub(crate) enum RateLimitKey {
     /// Records of the refused requests of all strangers.
     Anonymous,
     /// The same for strangers who name a user, by a sign-in or an old token.
@@ -39,7 +39,7 @@ pub(crate) enum Ration {
     Customers(Act),
 }
 
-impl Ration {
+impl RateLimitKey {
     /// How many at once, and the time for each further one.
     const fn size(&self) -> (u32, Duration) {
         let (at_once, millis) = match self {
@@ -61,13 +61,13 @@ impl Ration {
 
 /// When each ration in use is whole again: three for each user and each partition at most.
 #[derive(Debug, Default)]
-pub(crate) struct Rations(BTreeMap<Ration, Instant>);
+pub(crate) struct RateLimiter(BTreeMap<RateLimitKey, Instant>);
 
-impl Rations {
+impl RateLimiter {
     /// Takes one, if one is left.
-    pub(crate) fn take(&mut self, ration: Ration, now: Instant) -> bool {
+    pub(crate) fn take(&mut self, key: RateLimitKey, now: Instant) -> bool {
         self.forget_whole(now);
-        self.spend(ration, 1, now)
+        self.spend(key, 1, now)
     }
 
     /// Takes one for a user's act, if it is left. Of a customer's `partitions` the one with the
@@ -80,12 +80,12 @@ impl Rations {
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
-        let (own, all) = (Ration::User(act, user), Ration::Customers(act));
+        let (own, all) = (RateLimitKey::User(act, user), RateLimitKey::Customers(act));
         if self.whole_after(&own, 1, now).is_none() {
             return false;
         }
-        let payers = partitions.iter().map(|name| Ration::Partition(act, name.clone()));
-        if let Some(payer) = payers.min_by_key(|ration| self.0.get(ration).copied()) {
+        let payers = partitions.iter().map(|name| RateLimitKey::Partition(act, name.clone()));
+        if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
             let cost = if self.whole_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
             if !self.spend(payer, cost, now) {
                 return false;
@@ -99,16 +99,16 @@ impl Rations {
         self.0.retain(|_, whole_at| now < *whole_at);
     }
 
-    fn spend(&mut self, ration: Ration, cost: u32, now: Instant) -> bool {
-        let Some(whole_at) = self.whole_after(&ration, cost, now) else { return false };
-        self.0.insert(ration, whole_at);
+    fn spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
+        let Some(whole_at) = self.whole_after(&key, cost, now) else { return false };
+        self.0.insert(key, whole_at);
         true
     }
 
     /// When a ration would be whole again after this cost; `None` if less is left.
-    fn whole_after(&self, ration: &Ration, cost: u32, now: Instant) -> Option<Instant> {
-        let (at_once, every) = ration.size();
-        let whole_at = self.0.get(ration).copied().unwrap_or(now) + every * cost;
+    fn whole_after(&self, key: &RateLimitKey, cost: u32, now: Instant) -> Option<Instant> {
+        let (at_once, every) = key.size();
+        let whole_at = self.0.get(key).copied().unwrap_or(now) + every * cost;
         (whole_at <= now + every * at_once).then_some(whole_at)
     }
 }
@@ -118,23 +118,23 @@ mod tests {
     use super::*;
 
     /// The changes that a user can make at once.
-    fn changes(rations: &mut Rations, user: u8, partitions: &[&str], now: Instant) -> usize {
+    fn changes(rate_limiter: &mut RateLimiter, user: u8, partitions: &[&str], now: Instant) -> usize {
         let partitions: Vec<String> = partitions.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
-        (0..2_000).take_while(|_| rations.take_for(Act::Record, user, &partitions, now)).count()
+        (0..2_000).take_while(|_| rate_limiter.take_for(Act::Record, user, &partitions, now)).count()
     }
 
     #[test]
-    fn a_user_uses_up_no_ration_of_another() {
-        let (mut rations, now) = (Rations::default(), Instant::now());
-        let mut taken = |user, at| changes(&mut rations, user, &[], at);
+    fn a_user_uses_up_no_rate_limit_of_another() {
+        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut taken = |user, at| changes(&mut rate_limiter, user, &[], at);
         assert_eq!([taken(1, now), taken(2, now), taken(1, now + Duration::from_secs(3))], [1_000, 1_000, 3]);
     }
 
     #[test]
     fn more_users_and_more_partitions_give_no_more_changes() {
-        let (mut rations, now) = (Rations::default(), Instant::now());
-        let mut taken = |user, partitions: &[&str]| changes(&mut rations, user, partitions, now);
+        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut taken = |user, partitions: &[&str]| changes(&mut rate_limiter, user, partitions, now);
         assert_eq!((0..20).map(|user| taken(user, &["bank"])).sum::<usize>(), 5_000);
         assert_eq!(taken(20, &["bank", "shop"]), 1_000);
         assert_eq!((21..40).map(|user| taken(user, &["shop"])).sum::<usize>(), 4_000);
@@ -143,8 +143,8 @@ mod tests {
 
     #[test]
     fn many_busy_customers_slow_each_other_and_leave_the_others_their_changes() {
-        let (mut rations, now) = (Rations::default(), Instant::now());
-        let mut taken = |user, partitions: &[&str]| changes(&mut rations, user, partitions, now);
+        let (mut rate_limiter, now) = (RateLimiter::default(), Instant::now());
+        let mut taken = |user, partitions: &[&str]| changes(&mut rate_limiter, user, partitions, now);
         let busy: usize = (0..50).map(|user| taken(user, &[&format!("loud-{}", user / 5)])).sum();
         assert_eq!(busy, 20_000 + 6 * 166);
         assert_eq!([taken(50, &["quiet"]), taken(51, &[])], [166, 1_000]);

@@ -285,7 +285,7 @@ kinds! {
     TaskFailing = "task-failing", Warning, SET_UP, "Background Task Failing";
     /// One customer's servers have caused too many mails within an hour. Further ones are sent when
     /// that hour is over.
-    AlertsRationed = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";
+    AlertsRateLimited = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";
     /// Messages wait for a mail server or a webhook that takes none, or a message was given up.
     MessagesFailed = "messages-failed", Warning, SET_UP, "Messages Not Sent";
     /// The licence expires soon, or has expired.

@@ -123,8 +123,8 @@ impl Call {
     /// is trusted with the size of the log.
     pub(super) fn take_record(&self) -> Result<(), ApiError> {
         let rights = self.rights()?;
-        let rationed = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
-        if rationed.is_none_or(|user| self.app.take(Act::Record, user, &rights.customer_partitions())) {
+        let rate_limited = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
+        if rate_limited.is_none_or(|user| self.app.take(Act::Record, user, &rights.customer_partitions())) {
             return Ok(());
         }
         let advice = "too many changes and exports of this user or customer; send one a second";

@@ -45,7 +45,7 @@ mod preview;
 mod probes;
 mod projections;
 mod protection_words;
-mod rations;
+mod rate_limits;
 mod readers;
 mod reads;
 mod reference;

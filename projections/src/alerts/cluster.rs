@@ -46,7 +46,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
         .into_iter()
         .flatten()
         .chain(feeds)
-        .chain(views.mail.alerts.rationed(now).map(|customer| rationed(customer)))
+        .chain(views.mail.alerts.rate_limited(now).map(|customer| rate_limited(customer)))
         .collect()
 }
 
@@ -73,13 +73,13 @@ fn unsent(views: &ReadModels) -> Option<Alert> {
         .then(|| About::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy))
 }
 
-fn rationed(customer: &str) -> Alert {
+fn rate_limited(customer: &str) -> Alert {
     let text = format!(
         "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
          them are sent when that hour is over"
     );
     let about = About::named(SubjectKind::Cluster, customer, customer);
-    about.alert(AlertKind::AlertsRationed, &text, "`palisade alerts` lists all that are open")
+    about.alert(AlertKind::AlertsRateLimited, &text, "`palisade alerts` lists all that are open")
 }
 
 fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {

@@ -111,7 +111,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
     }
-    mail::ration_account_mail(model, rights.as_ref(), &mut events, now.log)?;
+    mail::rate_limit_account_mail(model, rights.as_ref(), &mut events, now.log)?;
     if let Some(rights) = rights {
         access::rights::name_caller(model, command, &rights, &mut events);
     }

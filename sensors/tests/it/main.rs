@@ -45,7 +45,7 @@ mod pjsip;
 #[cfg(test)]
 mod playback;
 #[cfg(test)]
-mod rations;
+mod rate_limits;
 #[cfg(test)]
 mod rules;
 #[cfg(test)]

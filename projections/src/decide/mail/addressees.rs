@@ -175,7 +175,7 @@ impl Model {
         let (outage, partition) = (&ended.outage, ended.outage.subject.partition.as_str());
         let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
         let is_held_back =
-            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rationed(partition, now);
+            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(partition, now);
         (is_told && !is_held_back)
             .then(|| self.mail.mails_for_customers(&self.accounts, |own| own == partition).pop())?
     }

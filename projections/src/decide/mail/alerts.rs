@@ -21,10 +21,10 @@ const MAX_OPEN_ALERTS: usize = 4_096;
 const MAX_ENDED_ALERTS: usize = 500;
 /// The longest silence: 30 days.
 pub const MAX_SILENCE_SECONDS: u32 = 30 * 86_400;
-/// The mails about one customer's servers within [`RATION_TIME`], after which no further alert
+/// The mails about one customer's servers within [`RATE_LIMIT_WINDOW`], after which no further alert
 /// about them is told. The end of an alert that was told is always told.
 pub const ALERT_MAILS_PER_CUSTOMER: usize = 8;
-const RATION_TIME: Duration = Duration::from_secs(3_600);
+const RATE_LIMIT_WINDOW: Duration = Duration::from_secs(3_600);
 /// How long a dismissal is remembered, so that the alert's host can forget the failure.
 const DISMISSAL_LASTS: Duration = Duration::from_secs(3_600);
 
@@ -102,14 +102,14 @@ impl Alerts {
     }
 
     /// The customers whose ration of alert mails is used up.
-    pub fn rationed(&self, now: Timestamp) -> impl Iterator<Item = &String> {
-        self.told.keys().filter(move |customer| self.is_rationed(customer, now))
+    pub fn rate_limited(&self, now: Timestamp) -> impl Iterator<Item = &String> {
+        self.told.keys().filter(move |customer| self.is_rate_limited(customer, now))
     }
 
-    pub(super) fn is_rationed(&self, customer: &str, now: Timestamp) -> bool {
+    pub(super) fn is_rate_limited(&self, customer: &str, now: Timestamp) -> bool {
         let told = self.told.get(customer).filter(|told| ALERT_MAILS_PER_CUSTOMER <= told.len());
         told.and_then(VecDeque::front)
-            .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATION_TIME)
+            .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATE_LIMIT_WINDOW)
     }
 
     fn is_held_back(&self, alert: &Alert, now: Timestamp) -> bool {
@@ -117,11 +117,11 @@ impl Alerts {
         // nothing.
         AlertKind::of(alert) == Some(AlertKind::TollFraud)
             || self.silenced_until(&alert.id, now).is_some()
-            || customer_of(alert).is_some_and(|own| self.is_rationed(own, now))
+            || customer_of(alert).is_some_and(|own| self.is_rate_limited(own, now))
     }
 
     pub(super) fn count_mail<'a>(&mut self, customers: impl Iterator<Item = &'a str>, at: Timestamp) {
-        self.told.retain(|_, told| told.back().is_some_and(|last| at.since(*last) < RATION_TIME));
+        self.told.retain(|_, told| told.back().is_some_and(|last| at.since(*last) < RATE_LIMIT_WINDOW));
         for customer in BTreeSet::from_iter(customers) {
             let told = self.told.entry(customer.to_owned()).or_default();
             told.push_back(at);

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::alerts::Alerts;
 use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
-use super::rations::{CustomerMails, account_of};
+use super::rate_limits::{CustomerMails, account_of};
 use crate::decide::{Accounts, ApiToken, User, plain_email};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -89,7 +89,7 @@ impl Mail {
     pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let warnings = accounts.users().flat_map(|user| {
             let due = accounts.tokens_of(user, now).filter_map(move |token| self.warning_due(token, now));
-            due.filter(move |_| self.check_ration(accounts, user, &user.profile.email, now).is_ok())
+            due.filter(move |_| self.check_rate_limit(accounts, user, &user.profile.email, now).is_ok())
         });
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
         summary.into_iter().chain(warnings).collect()

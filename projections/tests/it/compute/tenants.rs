@@ -216,7 +216,7 @@ fn a_copy_that_never_ends_delays_no_other_server() {
 }
 
 #[test]
-fn a_customer_has_a_ration_of_alert_mails() {
+fn a_customer_has_a_rate_limit_of_alert_mails() {
     let (mut cluster, _) = with_customer(9);
     let about = projections::alerts::About::server(cluster.vps("a"));
     let alert = |number: usize| {

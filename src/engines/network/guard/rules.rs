@@ -17,7 +17,7 @@ const PRIVATE: [&str; 6] =
 const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
 const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
 /// How many kinds of dropped packets of one guest are noted.
-const RATION: &str = "limit rate 16/hour burst 16 packets";
+const RATE_LIMIT: &str = "limit rate 16/hour burst 16 packets";
 
 /// The commands that remove a table. Adding it first lets its deletion succeed.
 pub(super) fn removal(family: Family, table: &str) -> String {
@@ -148,7 +148,7 @@ fn notes(set: &str) -> String {
     let rules = |(test, port): (&str, &str)| {
         let key = format!("$IP saddr . $IP daddr . {port}");
         let note = format!("update @{set} {{ {key} }}");
-        format!("{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATION} }} {note}\n")
+        format!("{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATE_LIMIT} }} {note}\n")
     };
     [("meta l4proto { tcp, udp }", "th dport"), ("meta l4proto != { tcp, udp }", "th dport & 0")]
         .map(rules)

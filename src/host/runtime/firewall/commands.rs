@@ -56,7 +56,7 @@ pub(crate) enum FirewallCommand {
         upto: LogIndex,
     },
     /// Ration new sources at a flooded telephone system.
-    Ration {
+    RateLimit {
         system: IpAddr,
         lasts: Duration,
     },
@@ -208,8 +208,8 @@ impl FirewallHandle {
     }
 
     /// Rations new sources at a flooded telephone system. Another call extends the ration.
-    pub(crate) fn ration(&self, system: IpAddr, lasts: Duration) {
-        self.offer(FirewallCommand::Ration { system, lasts });
+    pub(crate) fn rate_limit(&self, system: IpAddr, lasts: Duration) {
+        self.offer(FirewallCommand::RateLimit { system, lasts });
     }
 
     /// Lets the sensors see the packets of blocked sources. Another call extends the pause.
@@ -285,6 +285,6 @@ mod tests {
         let (orders, waiting) = FirewallHandle::channel();
         drop(waiting);
         assert_eq!(orders.probe(SOURCE, Duration::MAX), Err(NotTaken::Silent));
-        orders.ration(SOURCE.ip(), Duration::MAX);
+        orders.rate_limit(SOURCE.ip(), Duration::MAX);
     }
 }

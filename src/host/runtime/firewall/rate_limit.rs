@@ -14,9 +14,9 @@ const MAX_FLOODED: usize = 1_024;
 
 /// The flooded systems, each with the end of its ration.
 #[derive(Default)]
-pub(crate) struct Rations(BTreeMap<IpAddr, Timestamp>);
+pub(crate) struct RateLimits(BTreeMap<IpAddr, Timestamp>);
 
-impl Rations {
+impl RateLimits {
     /// Starts or extends a ration. Returns `None` if there is no room.
     pub(crate) fn start(&mut self, address: IpAddr, lasts: Duration, now: Timestamp) -> Option<Change> {
         self.0.retain(|_, until| now < *until);
@@ -44,15 +44,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ration_goes_on_while_the_flood_does_and_systems_are_bounded() {
-        let (mut rations, start) = (Rations::default(), Timestamp::from_seconds(1_000));
+    fn a_rate_limit_goes_on_while_the_flood_does_and_systems_are_bounded() {
+        let (mut rate_limits, start) = (RateLimits::default(), Timestamp::from_seconds(1_000));
         let system = |number: u16| IpAddr::from([10, 0, number.to_be_bytes()[0], number.to_be_bytes()[1]]);
         let minute = Duration::from_secs(60);
         let all = u16::try_from(MAX_FLOODED).unwrap();
-        assert!((0..all).all(|number| rations.start(system(number), minute, start).is_some()));
-        assert_eq!(rations.start(system(all), minute, start), None);
+        assert!((0..all).all(|number| rate_limits.start(system(number), minute, start).is_some()));
+        assert_eq!(rate_limits.start(system(all), minute, start), None);
         let later = start.after(minute / 2);
-        assert!(rations.start(system(0), minute, later).is_some(), "it is rationed already");
-        assert_eq!(rations.current(start.after(minute)), BTreeMap::from([(system(0), later.after(minute))]));
+        assert!(rate_limits.start(system(0), minute, later).is_some(), "it is rationed already");
+        assert_eq!(rate_limits.current(start.after(minute)), BTreeMap::from([(system(0), later.after(minute))]));
     }
 }

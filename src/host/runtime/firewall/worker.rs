@@ -33,7 +33,7 @@ use super::local_switch::LocalSwitch;
 use super::pairs::PairBlocks;
 use super::process::FirewallProcess;
 use super::provisional::ProvisionalBlocks;
-use super::rate_limit::Rations;
+use super::rate_limit::RateLimits;
 use super::repairs::Repairs;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::runtime::handle::HostHandle;
@@ -92,7 +92,7 @@ struct FirewallWorker {
     provisional: ProvisionalBlocks,
     pairs: PairBlocks,
     at_systems: BlocksAtSystems,
-    rations: Rations,
+    rate_limits: RateLimits,
     /// Networks that country blocks drop.
     countries: Box<Networks>,
     /// Networks of the countries that partitions name.
@@ -159,7 +159,7 @@ pub(crate) fn start(
         provisional: ProvisionalBlocks::default(),
         pairs: PairBlocks::default(),
         at_systems: BlocksAtSystems::default(),
-        rations: Rations::default(),
+        rate_limits: RateLimits::default(),
         countries: Box::default(),
         partition_countries: BTreeMap::new(),
         awaits_plan: false,
@@ -260,7 +260,7 @@ impl FirewallWorker {
         self.provisional.clear();
         self.pairs.clear();
         self.at_systems.clear();
-        self.rations.clear();
+        self.rate_limits.clear();
     }
 
     fn open(&mut self) {
@@ -308,9 +308,9 @@ impl FirewallWorker {
                         |address| Change::ExemptRegistered { address, lasts: recent_registrations::LASTS };
                     changes.extend(sources.into_iter().map(exempt));
                 }
-                FirewallCommand::Ration { system, lasts } => {
-                    let ration = self.is_blocking().then(|| self.rations.start(system, lasts, now));
-                    changes.extend(ration.flatten());
+                FirewallCommand::RateLimit { system, lasts } => {
+                    let rate_limit = self.is_blocking().then(|| self.rate_limits.start(system, lasts, now));
+                    changes.extend(rate_limit.flatten());
                 }
                 // The caller waits, so these go to the kernel at once.
                 FirewallCommand::Probe { source, lasts, reply } => {
@@ -624,7 +624,7 @@ impl FirewallWorker {
             spared: plan.spared.clone(),
             allowed: plan.allowed.clone(),
             never_block: plan.never_block.union(&self.never_block).copied().collect(),
-            flooded: self.rations.current(now),
+            flooded: self.rate_limits.current(now),
             partitions: plan.partitions.clone(),
             feeds: self.feeds.clone(),
         };

@@ -38,7 +38,7 @@ use crate::runtime::workers::job::Job;
 use crate::runtime::workers::{Worker, Workers};
 
 /// How long new sources are rationed after the last sign of a flood.
-const RATIONED: Duration = Duration::from_secs(30);
+const RATE_LIMIT_LASTS: Duration = Duration::from_secs(30);
 /// How often a sensor is started at most, such as while its device is missing. One that has run for
 /// this long is replaced at once.
 const START_EVERY: Duration = Duration::from_secs(5);
@@ -310,7 +310,7 @@ impl Relay {
             }
             Report::Systems { active, flooded } => {
                 shared.set_systems(&self.name(), active);
-                flooded.into_iter().for_each(|system| actuator.ration(system, RATIONED));
+                flooded.into_iter().for_each(|system| actuator.rate_limit(system, RATE_LIMIT_LASTS));
             }
             Report::PauseFastPath(lasts) if device.is_some() => actuator.pause_fast_path(lasts),
             Report::Counts(counts) => self.count(counts),

@@ -98,7 +98,7 @@ pub(super) const ROWS: &[Row] = &[
         serve,
     ),
     (AlertKind::PhonesBlocked, |scene| scene.server().phones.passage = Outcome::Fails(()), serve),
-    (AlertKind::AlertsRationed, use_up_a_ration, |scene| scene.cluster.world.pass(3_600)),
+    (AlertKind::AlertsRateLimited, use_up_a_rate_limit, |scene| scene.cluster.world.pass(3_600)),
 ];
 
 fn see_flaw(scene: &mut Scene, flaw: PoolFlaw) {
@@ -140,7 +140,7 @@ fn nearly_fill_a_sized_disk(scene: &mut Scene) {
 }
 
 /// A customer's server falls silent again and again. Each beginning and each end is a mail.
-fn use_up_a_ration(scene: &mut Scene) {
+fn use_up_a_rate_limit(scene: &mut Scene) {
     scene.cluster.add_partition("acme");
     *scene.server() = serving(scene.cluster.create(NewVps { host: Some(ONE), ..new_in("acme", "a") }));
     let conditions = [ServerCondition::Silent, ServerCondition::Running].into_iter().cycle();

@@ -59,7 +59,7 @@ impl CustomerMails {
 
 impl Mail {
     /// Refuses a mail about a customer's account for which no ration is left.
-    pub(super) fn check_ration(
+    pub(super) fn check_rate_limit(
         &self,
         accounts: &Accounts,
         user: &User,
@@ -110,7 +110,7 @@ pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) ->
 /// Removes the mail beyond a ration from a decision, whose last event queues it. The change itself
 /// stays: a suspension must work while the mail server is down. Only a request for log-in details,
 /// which has no other effect, is refused. The provider's requests are not rationed.
-pub(in crate::decide) fn ration_account_mail(
+pub(in crate::decide) fn rate_limit_account_mail(
     model: &Model,
     caller: Option<&Rights>,
     events: &mut Vec<Event>,
@@ -121,7 +121,7 @@ pub(in crate::decide) fn ration_account_mail(
     let is_provider = caller.is_some_and(|rights| rights.reaches(SYSTEM));
     let Some(user) = account_of(queued, &model.accounts).filter(|_| !is_provider) else { return Ok(()) };
     let Addressees::Mail(addresses) = &mut queued.to else { return Ok(()) };
-    let check = |address: &String| model.mail.check_ration(&model.accounts, user, address, now);
+    let check = |address: &String| model.mail.check_rate_limit(&model.accounts, user, address, now);
     if matches!(queued.topics.first(), Some(Topic::Login { .. })) {
         return addresses.iter().try_for_each(check);
     }
