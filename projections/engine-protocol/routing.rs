@@ -144,7 +144,8 @@ pub struct Claim {
     /// The hook that has yet to succeed.
     pub hook: Option<String>,
     /// Tells this stay of the address from earlier ones.
-    pub turn: u64,
+    #[serde(rename = "turn")]
+    pub generation: u64,
 }
 
 /// How a hook's last run for a claim has ended.
@@ -153,7 +154,8 @@ pub struct HookResult {
     /// The claim's address.
     pub address: IpAddr,
     /// The claim's turn.
-    pub turn: u64,
+    #[serde(rename = "turn")]
+    pub generation: u64,
     /// Why the hook has failed.
     pub problem: Option<String>,
 }

@@ -318,7 +318,7 @@ impl<'a> Subjects<'a> {
             E::SitePointExpected(event) => self.ids([&event.vps]),
             E::SitePointReceived(event) => self.ids([&event.vps]),
             E::SourceServerSet(event) => self.ids([&event.vps]),
-            E::BatchAdvanced(event) => self.ids(event.turns.iter().map(|turn| &turn.vps)),
+            E::BatchAdvanced(event) => self.ids(event.items.iter().map(|item| &item.vps)),
             E::RoutinesAdvanced(event) => {
                 self.ids(&event.unchanged).ids(&event.changed).ids(&event.copied).ids(&event.dropped)
             }

@@ -304,7 +304,7 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
         for _ in 0..reports {
             report(Report::Condition {
                 vps: vps().id,
-                turn: vps().generation,
+                generation: vps().generation,
                 condition: Condition::Running(None),
             });
             report(Report::Silent(vps().id, vps().condition.1));

@@ -30,7 +30,7 @@ impl Site {
 
     fn observe(&self, name: &str, condition: Condition) {
         let vps = self.host.world.views().compute.named(name).unwrap().clone();
-        self.report(vps.place.host, Report::Condition { vps: vps.id, turn: vps.generation, condition });
+        self.report(vps.place.host, Report::Condition { vps: vps.id, generation: vps.generation, condition });
     }
 
     async fn order(&self, form: Value) -> Value {

@@ -90,7 +90,7 @@ impl Site {
                 let (condition, is_quiet) = (Condition::Running(None), compute.open_jobs().next().is_none());
                 let start = started.next().filter(|_| is_quiet);
                 step.or(start.map(|vps| {
-                    (vps.place.host, Report::Condition { vps: vps.id, turn: vps.generation, condition })
+                    (vps.place.host, Report::Condition { vps: vps.id, generation: vps.generation, condition })
                 }))
             };
             match due {

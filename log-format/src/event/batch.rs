@@ -68,7 +68,8 @@ impl BatchOrdered {
 
 /// How far a server is whose turn has come.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TurnState {
+#[serde(rename = "TurnState")]
+pub enum BatchItemState {
     /// Its work has begun; for a copy, in these runs.
     Running(Vec<RunId>),
     /// Its work is done.
@@ -83,13 +84,14 @@ pub enum TurnState {
 
 /// The turn of one server in a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Turn {
+#[serde(rename = "Turn")]
+pub struct BatchItem {
     /// The server.
     pub vps: VpsId,
     /// The job that does its work, if one does.
     pub job: Option<JobId>,
     /// How far it is.
-    pub state: TurnState,
+    pub state: BatchItemState,
 }
 
 /// Turns of a batch have begun or ended.
@@ -98,7 +100,8 @@ pub struct BatchAdvanced {
     /// The batch.
     pub batch: BatchId,
     /// The turns, as they are now.
-    pub turns: Vec<Turn>,
+    #[serde(rename = "turns")]
+    pub items: Vec<BatchItem>,
     /// Who has asked for the batch, and so is the author of the entry's other events.
     pub by: Actor,
 }
@@ -106,7 +109,7 @@ pub struct BatchAdvanced {
 impl BatchAdvanced {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("batch", self.batch);
-        out.word("servers", self.turns.len());
+        out.word("servers", self.items.len());
         out.actor(&self.by);
     }
 }

@@ -25,18 +25,18 @@ impl Budget {
 
     /// Whether one more frame now would keep to so many in any second.
     pub fn has_room(&self, limit: usize, now: Duration) -> bool {
-        self.next_turn(limit, now) <= now
+        self.next_free_at(limit, now) <= now
     }
 
     /// Books a frame, and returns when it may be sent.
     pub fn book(&mut self, limit: usize, now: Duration) -> Duration {
-        let turn = self.next_turn(limit, now);
+        let free_at = self.next_free_at(limit, now);
         self.0.retain(|at| now < *at + WINDOW);
-        self.0.push_back(turn);
-        turn
+        self.0.push_back(free_at);
+        free_at
     }
 
-    fn next_turn(&self, limit: usize, now: Duration) -> Duration {
+    fn next_free_at(&self, limit: usize, now: Duration) -> Duration {
         let oldest = self.0.iter().rev().nth(limit.saturating_sub(1));
         oldest.map_or(now, |at| now.max(*at + WINDOW))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::TurnState;
+use log_format::event::BatchItemState;
 
 use super::{About, AlertKind, Findings};
 use crate::read::Hosting;
@@ -15,11 +15,11 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         .batches()
         .rev()
         .filter(|batch| batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY));
-    for (batch, turn) in recent.flat_map(|batch| batch.turns.values().map(move |turn| (batch, turn))) {
-        let has_run = compute.update_in(batch, turn.vps).is_some_and(|job| job.may_have_updated());
-        let Some(vps) = compute.vps(turn.vps).filter(|_| has_run) else { continue };
-        let is_newest = !matches!(turn.state, TurnState::Running(_)) && judged.insert(turn.vps);
-        let (true, TurnState::Failed(problem)) = (is_newest, &turn.state) else { continue };
+    for (batch, item) in recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item))) {
+        let has_run = compute.update_in(batch, item.vps).is_some_and(|job| job.may_have_updated());
+        let Some(vps) = compute.vps(item.vps).filter(|_| has_run) else { continue };
+        let is_newest = !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.vps);
+        let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else { continue };
         let about = About::server(vps);
         if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at) {
             continue;

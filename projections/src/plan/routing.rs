@@ -145,7 +145,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
             server_name: vps.profile.name.clone(),
             bridge: routing.is_routed.then(|| own.bridge.clone()),
             hook: routing.on_move.filter(|_| holder.hook != Some(Ok(()))),
-            turn: holder.turn,
+            generation: holder.generation,
         })
     };
     let mut claims =

@@ -151,7 +151,7 @@ impl PlannedAction {
                     }
                     Ok(_) | Err(_) => return None,
                 };
-                Some(Report::Condition { vps: *vps, turn: self.generation, condition })
+                Some(Report::Condition { vps: *vps, generation: self.generation, condition })
             }
             ActionKey::Look(vps, run) => {
                 let is_unchanged = answer == Ok(EngineResponse::Unchanged(true));
@@ -696,7 +696,7 @@ fn plan_power_action(compute: &Compute, vps: &Vps, running: Option<&Running>) ->
     }
     let (fence, known) = (Fence { vps: vps.id, epoch: vps.epoch }, &vps.condition.0);
     let is_shared = compute.is_shared(&vps.place);
-    let tell = |condition| Action::Report(Report::Condition { vps: vps.id, turn: vps.generation, condition });
+    let tell = |condition| Action::Report(Report::Condition { vps: vps.id, generation: vps.generation, condition });
     let action = match (vps.is_on, running, vps.profile.nics.first()) {
         (true, Some(_), _) if vps.is_outdated => Action::Request(
             EngineRequest::Reconfigure(fence, run_config(compute, &vps.profile, &vps.place.pool)),

@@ -330,7 +330,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The batch runs {} in each server.", named(&defined.command.program))
         }
         ComputeEvent::BatchAdvanced(advanced) => {
-            format!("A batch has gone on with {}.", counted(advanced.turns.len() as u64, "server"))
+            format!("A batch has gone on with {}.", counted(advanced.items.len() as u64, "server"))
         }
         ComputeEvent::AcmeSet(set) => format!("Certificates come from {}.", named(&set.settings.directory)),
         ComputeEvent::CertificateNamesGiven(given) => {

@@ -280,8 +280,8 @@ impl Cluster {
     }
 
     fn observe(&mut self, name: &str, condition: Condition) -> Vec<Event> {
-        let Vps { id: vps, generation: turn, place, .. } = self.vps(name).clone();
-        self.report(place.host, Report::Condition { vps, turn, condition })
+        let Vps { id: vps, generation, place, .. } = self.vps(name).clone();
+        self.report(place.host, Report::Condition { vps, generation, condition })
     }
 
     /// Lets a host be silent for longer than any job waits.

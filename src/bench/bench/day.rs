@@ -204,7 +204,7 @@ impl Cluster {
         for (vps, turn, host) in
             Vec::from_iter(self.state().servers().map(|vps| (vps.id, vps.generation, vps.place.host)))
         {
-            self.report(host, Report::Condition { vps, turn, condition: Condition::Running(None) })?;
+            self.report(host, Report::Condition { vps, generation: turn, condition: Condition::Running(None) })?;
         }
         // One first copy at a time: the leader then need not search for hosts that are free.
         while self.report(FIRST, Report::Due)? {

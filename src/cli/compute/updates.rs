@@ -184,7 +184,7 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
             rows.iter()
                 .filter(has_ended)
                 .filter(|row| told.insert(row.vps.id.clone()))
-                .for_each(|row| print_turn(host, id, row));
+                .for_each(|row| print_item(host, id, row));
         }
         (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
     })?;
@@ -208,7 +208,7 @@ fn progress_of(batch: &Batch) -> String {
     format!("{} of {} updated{}", batch.done, batch.total, String::from_iter(at_work))
 }
 
-fn print_turn(host: &Host, batch: &str, row: &BatchRow) {
+fn print_item(host: &Host, batch: &str, row: &BatchRow) {
     clear_status_line();
     let name = plain(&row.vps.name);
     if row.state == BatchRowState::Done {

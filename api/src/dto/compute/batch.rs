@@ -2,7 +2,7 @@
 
 use api_types::Time;
 use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, TaskState, VpsName};
-use log_format::event::{Subject, TurnState};
+use log_format::event::{Subject, BatchItemState};
 use projections::decide;
 use projections::read::{Page, actor_name};
 
@@ -10,23 +10,23 @@ use super::{ComputeView, escape_for_display, vps_problem};
 use crate::brief::without_shell_advice;
 
 fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
-    match batch.turns.get(&subject.id).map(|turn| &turn.state) {
+    match batch.items.get(&subject.id).map(|item| &item.state) {
         None if !batch.is_cancelled => BatchRowState::Waiting,
-        None | Some(TurnState::Cancelled) => BatchRowState::Cancelled,
-        Some(TurnState::Running(_)) => BatchRowState::Running,
-        Some(TurnState::Done) => BatchRowState::Done,
-        Some(TurnState::Refused(..) | TurnState::Failed(_)) => BatchRowState::Failed,
+        None | Some(BatchItemState::Cancelled) => BatchRowState::Cancelled,
+        Some(BatchItemState::Running(_)) => BatchRowState::Running,
+        Some(BatchItemState::Done) => BatchRowState::Done,
+        Some(BatchItemState::Refused(..) | BatchItemState::Failed(_)) => BatchRowState::Failed,
     }
 }
 
 fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> BatchRow {
     let mut row = BatchRow { vps: VpsName::new(subject.id, &subject.name), state, ..BatchRow::default() };
-    let Some(turn) = batch.turns.get(&subject.id) else { return row };
-    row.task = turn.job.map(|job| job.to_string());
-    if let TurnState::Refused(code, detail) = &turn.state {
+    let Some(item) = batch.items.get(&subject.id) else { return row };
+    row.task = item.job.map(|job| job.to_string());
+    if let BatchItemState::Refused(code, detail) = &item.state {
         let detail = escape_for_display(detail);
         row.refusal = Some(BatchRefusal { code: code.clone(), brief: without_shell_advice(&detail), detail });
-    } else if let TurnState::Failed(problem) = &turn.state {
+    } else if let BatchItemState::Failed(problem) = &item.state {
         row.problem = Some(vps_problem(problem));
     }
     row
@@ -35,7 +35,7 @@ fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> Ba
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
         let job = self.compute.update_in(batch, subject.id)?;
-        let at_work = batch.turns.get(&subject.id)?.job.and_then(|id| self.compute.job(id));
+        let at_work = batch.items.get(&subject.id)?.job.and_then(|id| self.compute.job(id));
         let at_work = at_work.filter(|job| job.end.is_none());
         let (run, is_kept) = (job.command_run(), self.compute.snapshot_before(job).is_some());
         Some(BatchRowUpdate {

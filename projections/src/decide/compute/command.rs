@@ -251,7 +251,7 @@ pub enum Report {
         /// The server.
         vps: VpsId,
         /// The [`Vps::generation`](super::Vps::generation) on which the host acted.
-        turn: u64,
+        generation: u64,
         /// The state that the engine reported.
         condition: Condition,
     },

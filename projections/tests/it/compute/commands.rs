@@ -35,7 +35,7 @@ fn reports() -> Vec<Report> {
     let leftover = Leftover { place: main_pool(TWO), vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
     vec![
         Report::Survey(Some(survey()), 20),
-        Report::Condition { vps: VPS, turn: 3, condition: Condition::Running(Some(mac(9))) },
+        Report::Condition { vps: VPS, generation: 3, condition: Condition::Running(Some(mac(9))) },
         Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
         Report::Cleared { leftover: leftover.clone(), is_kept: true },
         Report::Due,
@@ -85,7 +85,7 @@ fn reports() -> Vec<Report> {
         Report::Routines(results.map(|result| (VPS, RunId::new([4; 16]), result)).into()),
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
-        Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, turn: 7, problem: None }),
+        Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, generation: 7, problem: None }),
         Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
         Report::Serves(VPS, service()),
         Report::Mounted(text("vault"), true),

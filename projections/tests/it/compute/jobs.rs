@@ -128,8 +128,8 @@ fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(ComputeCommand::Stop(cluster.pbx, None));
-    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
-    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Stopped(None) });
+    let (vps, generation) = (cluster.pbx, cluster.vps("pbx").generation);
+    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Stopped(None) });
     cluster.take_over(false);
     assert!(cluster.planned(TWO, &[])[0].after.is_zero());
     cluster.work_until(None);

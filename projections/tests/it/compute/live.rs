@@ -10,8 +10,8 @@ fn with_machine() -> (Cluster, VpsId) {
     let mut cluster = Cluster::new();
     [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, survey().virtualization));
     let vps = cluster.create(machine("vm", "/srv/disk.qcow2"));
-    let turn = cluster.vps("vm").generation;
-    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Running(None) });
+    let generation = cluster.vps("vm").generation;
+    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Running(None) });
     (cluster, vps)
 }
 

@@ -181,9 +181,9 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
 fn a_copy_needs_no_new_list_of_running_servers() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let (vps, turn) = (cluster.pbx, cluster.vps("pbx").generation);
+    let (vps, generation) = (cluster.pbx, cluster.vps("pbx").generation);
     let mac = cluster.vps("pbx").profile.nics.first().map(|card| card.mac);
-    cluster.report(ONE, Report::Condition { vps, turn, condition: Condition::Running(mac) });
+    cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Running(mac) });
     let running = [Running { vps, mac, is_impaired: false }];
     for _ in 0..2 {
         process.effects.clear();

@@ -65,10 +65,10 @@ impl Cluster {
     }
 
     pub(super) fn end_hook(&mut self, host: HostId, problem: Option<&str>) -> Vec<Event> {
-        let turn = claims(self.state(), host)[0].turn;
+        let generation = claims(self.state(), host)[0].generation;
         self.report(
             host,
-            Report::Hook(HookResult { address: PUBLIC, turn, problem: problem.map(str::to_owned) }),
+            Report::Hook(HookResult { address: PUBLIC, generation, problem: problem.map(str::to_owned) }),
         )
     }
 
@@ -126,7 +126,7 @@ fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
     cluster.forward_pbx(Some("switch"));
     let late = Report::Hook(HookResult {
         address: PUBLIC,
-        turn: claims(cluster.state(), ONE)[0].turn,
+        generation: claims(cluster.state(), ONE)[0].generation,
         problem: None,
     });
     assert_eq!([1, 2].map(|_| cluster.end_hook(ONE, Some("no answer")).len()), [1, 0]);

@@ -54,8 +54,8 @@ impl Cluster {
         self.state().batches().next_back().unwrap()
     }
 
-    fn failure_of_turn(&self) -> &str {
-        let TurnState::Failed(problem) = &self.batch().turns[&self.pbx].state else {
+    fn failure_of_item(&self) -> &str {
+        let BatchItemState::Failed(problem) = &self.batch().items[&self.pbx].state else {
             panic!("{:?}", self.batch())
         };
         &problem.detail
@@ -102,10 +102,10 @@ fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
     cluster.answer(Ok(Output::Done));
     cluster.finish_rollback();
     assert_eq!(
-        cluster.failure_of_turn(),
+        cluster.failure_of_item(),
         "the command has ended with code 100; pbx was rolled back, and the snapshot before-rollback-1 keeps its newer data"
     );
-    assert_eq!((cluster.batch().turns.len(), cluster.batch().ended_at.is_some()), (1, true));
+    assert_eq!((cluster.batch().items.len(), cluster.batch().ended_at.is_some()), (1, true));
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
     let mut serving = after_check(Ok(Output::Done));
     serving.start_due();
     assert_eq!(
-        serving.failure_of_turn(),
+        serving.failure_of_item(),
         "the command has ended with code 75; it has changed nothing, so pbx runs on as it was"
     );
     assert_eq!((serving.state().open_jobs().count(), serving.batch().ended_at.is_some()), (0, true));
@@ -133,7 +133,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
     let mut silent = after_check(Err(Problem::new(ProblemCode::EngineFailed, "it fails its check")));
     silent.answer(Ok(Output::Done));
     silent.finish_rollback();
-    assert!(silent.failure_of_turn().starts_with("it fails its check; pbx was rolled back"));
+    assert!(silent.failure_of_item().starts_with("it fails its check; pbx was rolled back"));
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() 
         cluster.work_until(Some(step));
         cluster.world.pass(601);
         cluster.start_due();
-        assert_eq!(cluster.failure_of_turn(), "pbx had calls until the deadline, and was left as it is");
+        assert_eq!(cluster.failure_of_item(), "pbx had calls until the deadline, and was left as it is");
         let open = Vec::from_iter(cluster.state().open_jobs().map(|job| job.vps()));
         assert_eq!(open, [Some(cluster.vps("other0").id)]);
     }
@@ -179,7 +179,7 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     cluster.complete(cluster.takeover(true));
     cluster.start_due();
     assert!(
-        cluster.failure_of_turn().ends_with("pbx has been taken over, with a copy from before the update")
+        cluster.failure_of_item().ends_with("pbx has been taken over, with a copy from before the update")
     );
     assert!(cluster.batch().is_cancelled);
 }

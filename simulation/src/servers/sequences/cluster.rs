@@ -305,14 +305,14 @@ impl Cluster {
 
     /// A host that is cut off from the others still reaches its provider.
     fn run_hooks(&mut self) {
-        for (host, Claim { address, turn, .. }) in
+        for (host, Claim { address, generation, .. }) in
             self.announced().into_iter().filter(|(_, own)| own.hook.is_some())
         {
-            if self.hooks_done.insert((host, address, turn)) {
+            if self.hooks_done.insert((host, address, generation)) {
                 self.switched.insert(address, host);
             }
             if self.follows(host) {
-                self.report_from(host, Report::Hook(HookResult { address, turn, problem: None }));
+                self.report_from(host, Report::Hook(HookResult { address, generation, problem: None }));
             }
         }
     }

@@ -115,7 +115,7 @@ impl Hooks {
 
     pub(super) fn results(&self) -> Vec<HookResult> {
         let result = |(&(address, turn), own): (&(IpAddr, u64), &Attempts)| {
-            Some(HookResult { address, turn, problem: own.result.clone()?.err() })
+            Some(HookResult { address, generation: turn, problem: own.result.clone()?.err() })
         };
         self.attempts.iter().filter_map(result).collect()
     }
@@ -126,7 +126,7 @@ impl Hooks {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
         let (mut attempts, mut paces) = (std::mem::take(&mut self.attempts), std::mem::take(&mut self.paces));
         for (claim, hook) in claims.iter().filter_map(|claim| Some((*claim, claim.hook.as_ref()?))) {
-            let own = attempts.remove(&(claim.address, claim.turn)).unwrap_or_default();
+            let own = attempts.remove(&(claim.address, claim.generation)).unwrap_or_default();
             by_hook.entry(hook).or_default().push((claim, own));
         }
         for (hook, mut all) in by_hook {
@@ -146,7 +146,7 @@ impl Hooks {
                     Err(problem) => own.end(Err(problem), &mut pace),
                 }
             }
-            self.attempts.extend(all.into_iter().map(|(claim, own)| ((claim.address, claim.turn), own)));
+            self.attempts.extend(all.into_iter().map(|(claim, own)| ((claim.address, claim.generation), own)));
             self.paces.insert(hook.clone(), pace);
         }
     }

@@ -142,7 +142,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         server_name: "pbx1".to_owned(),
         bridge: Some("br9".to_owned()),
         hook: Some(name.clone()),
-        turn: 1,
+        generation: 1,
     };
     let network = TunnelledNetwork {
         bridge: "br9".to_owned(),

@@ -235,8 +235,8 @@ async fn send_engine_request(
     if let (EngineRequest::Start(fence, _), true) =
         (&order, planned.is_restart && engines.host.leader().is_some())
     {
-        let (vps, turn) = (fence.vps, planned.generation);
-        drop(engines.report(Report::Condition { vps, turn, condition: Condition::Stopped(None) }).await);
+        let (vps, generation) = (fence.vps, planned.generation);
+        drop(engines.report(Report::Condition { vps, generation, condition: Condition::Stopped(None) }).await);
     }
     hide_resets(engines, planned, &order).await;
     let report = |progress| note_progress(engines, planned, progress);

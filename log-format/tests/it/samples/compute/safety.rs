@@ -183,14 +183,14 @@ pub(super) fn batches() -> Vec<Event> {
         BatchOrdered { batch, work, servers: vec![VPS], by: by.clone(), user, token }.into()
     };
     let states = [
-        TurnState::Running(vec![RUN]),
-        TurnState::Done,
-        TurnState::Refused("no_job".to_owned(), "no job copies pbx1".to_owned()),
-        TurnState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
-        TurnState::Cancelled,
+        BatchItemState::Running(vec![RUN]),
+        BatchItemState::Done,
+        BatchItemState::Refused("no_job".to_owned(), "no job copies pbx1".to_owned()),
+        BatchItemState::Failed(Problem::new(ProblemCode::Missing, "no pool")),
+        BatchItemState::Cancelled,
     ];
-    let turns = states.map(|state| Turn { vps: VPS, job: Some(JOB), state }).into();
-    let later = [BatchAdvanced { batch, turns, by: by.clone() }.into(), BatchCancelled { batch }.into()];
+    let items = states.map(|state| BatchItem { vps: VPS, job: Some(JOB), state }).into();
+    let later = [BatchAdvanced { batch, items, by: by.clone() }.into(), BatchCancelled { batch }.into()];
     let released = BatchAction::ALL.into_iter().filter(|action| *action != BatchAction::Update);
     released.map(ordered).chain(later).collect()
 }

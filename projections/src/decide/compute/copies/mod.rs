@@ -21,5 +21,5 @@ pub(super) mod schedules;
 pub(super) mod slots;
 pub(super) mod snapshots;
 mod targets;
-mod turns;
+mod concurrency;
 mod upgrades;

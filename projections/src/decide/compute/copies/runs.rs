@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
 use super::slots::Slots;
-use super::turns::{Extent, MAX_COPIES_PER_HOST};
+use super::concurrency::{TransferKind, MAX_COPIES_PER_HOST};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::defaults::DEFAULT_COPIES;
@@ -264,12 +264,12 @@ impl Rules<'_> {
             waiting.iter().filter_map(|id| self.compute.vps(*id)).filter(is_free).filter(fits_limit);
         let loads = OnceCell::new();
         let (vps, (to, problem)) = free.find_map(|vps| {
-            [Extent::Changes, Extent::Full].into_iter().find(|extent| self.may_send(vps, *extent))?;
+            [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(vps, *transfer_kind))?;
             let target = self.target_of(plan, vps, destination, &loads)?;
-            let extent = self.compute.extent_of_copy(vps, &target.0, &keeper);
-            let has_turn = self.may_send(vps, extent)
-                && self.may_receive(target.0.host, vps, extent)
-                && site.is_none_or(|site| self.compute.has_turn_at_site(site, vps, extent));
+            let transfer_kind = self.compute.transfer_kind_of_copy(vps, &target.0, &keeper);
+            let has_turn = self.may_send(vps, transfer_kind)
+                && self.may_receive(target.0.host, vps, transfer_kind)
+                && site.is_none_or(|site| self.compute.may_start_copy_to_site(site, vps, transfer_kind));
             has_turn.then_some((vps, target))
         })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
     BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, JobOutcome, Kind,
-    Privilege, Problem, ProblemCode, Turn, TurnState,
+    Privilege, Problem, ProblemCode, BatchItem, BatchItemState,
 };
 use log_format::ids::{BatchId, RunId, VpsId};
 
@@ -25,12 +25,12 @@ const MAX_OPEN_BATCHES: usize = 64;
 /// The most open batches with servers of one customer, for him to get another.
 const MAX_BATCHES_OF_CUSTOMER: usize = 2;
 /// The most turns of a batch at once, with those that wait for a moment without a call.
-pub(super) const MAX_TURNS: usize = 64;
+pub(super) const MAX_ITEMS: usize = 64;
 /// Of those, the most that start or stop, and the most that move.
-const MAX_POWER_TURNS: usize = 16;
-const MAX_MOVING_TURNS: usize = 4;
+const MAX_POWER_ITEMS: usize = 16;
+const MAX_MOVING_ITEMS: usize = 4;
 /// The most turns that one log entry begins or ends.
-const MAX_TURNS_PER_ENTRY: usize = 16;
+const MAX_ITEMS_PER_ENTRY: usize = 16;
 /// A batch adds no run to a job with so many open ones. The rest is for the job's own times.
 const MAX_RUNS_BESIDE: usize = 8;
 /// The most characters that the log keeps of a refusal.
@@ -45,17 +45,17 @@ const fn privilege_for(action: BatchAction) -> Privilege {
     }
 }
 
-fn refused_turn(vps: VpsId, why: &Refused) -> Turn {
+fn refused_item(vps: VpsId, why: &Refused) -> BatchItem {
     let detail = why.to_string().chars().take(MAX_REFUSAL_CHARACTERS).collect();
-    Turn { vps, job: None, state: TurnState::Refused(why.code().to_owned(), detail) }
+    BatchItem { vps, job: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
 }
 
 /// `None` while the job is at work.
-pub(super) fn end_of(job: &Job) -> Option<TurnState> {
+pub(super) fn end_of(job: &Job) -> Option<BatchItemState> {
     Some(match &job.end.as_ref()?.1 {
-        JobOutcome::Completed => TurnState::Done,
-        JobOutcome::Failed(problem) => TurnState::Failed(problem.clone()),
-        JobOutcome::Cancelled(_) => TurnState::Cancelled,
+        JobOutcome::Completed => BatchItemState::Done,
+        JobOutcome::Failed(problem) => BatchItemState::Failed(problem.clone()),
+        JobOutcome::Cancelled(_) => BatchItemState::Cancelled,
     })
 }
 
@@ -71,18 +71,18 @@ impl Batch {
 impl Compute {
     /// The end of a server's copies in these runs: the first that has not completed, or else the
     /// last.
-    fn end_of_copies(&self, vps: VpsId, runs: &[RunId]) -> Option<Turn> {
+    fn end_of_copies(&self, vps: VpsId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
             let mut jobs = run.iter().flat_map(|run| &run.jobs).filter_map(|id| self.job(*id));
             match jobs.find(|job| job.vps() == Some(vps)) {
-                Some(job) => Some(Turn { vps, job: Some(job.id), state: end_of(job)? }),
+                Some(job) => Some(BatchItem { vps, job: Some(job.id), state: end_of(job)? }),
                 None if run.is_some_and(|run| run.waiting.contains(&vps)) => None,
-                None => Some(Turn { vps, job: None, state: TurnState::Cancelled }),
+                None => Some(BatchItem { vps, job: None, state: BatchItemState::Cancelled }),
             }
         };
-        let ends: Vec<Turn> = runs.iter().map(end_in).collect::<Option<_>>()?;
-        ends.iter().find(|turn| turn.state != TurnState::Done).or(ends.last()).cloned()
+        let ends: Vec<BatchItem> = runs.iter().map(end_in).collect::<Option<_>>()?;
+        ends.iter().find(|item| item.state != BatchItemState::Done).or(ends.last()).cloned()
     }
 }
 
@@ -167,18 +167,18 @@ impl Rules<'_> {
             let ended = batch
                 .running()
                 .filter(|_| batch.update.is_none())
-                .filter_map(|turn| self.end_of_turn(work.action, turn));
-            let (mut events, mut turns) = (Vec::new(), Vec::from_iter(ended.take(MAX_TURNS_PER_ENTRY)));
-            if turns.is_empty() && batch.waiting().next().is_some() {
+                .filter_map(|item| self.end_of_item(work.action, item));
+            let (mut events, mut items) = (Vec::new(), Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY)));
+            if items.is_empty() && batch.waiting().next().is_some() {
                 let Some(rights) = self.rights_of_author(&batch.order) else {
                     return Some(vec![BatchCancelled { batch: *id }.into()]);
                 };
                 let command =
                     Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
-                (events, turns) = Rules { rights, command: &command, ..*self }.next_turns(batch)?;
+                (events, items) = Rules { rights, command: &command, ..*self }.next_items(batch)?;
             }
-            turns.first()?;
-            events.push(BatchAdvanced { batch: *id, turns, by: by.clone() }.into());
+            items.first()?;
+            events.push(BatchAdvanced { batch: *id, items, by: by.clone() }.into());
             Some(events)
         })
     }
@@ -194,15 +194,15 @@ impl Rules<'_> {
     }
 
     /// An entry begins the work of one server, so that its audit record is of one customer.
-    fn next_turns(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<Turn>)> {
+    fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
         let (work, vps) = (batch.order.work, batch.waiting().next()?);
         if batch.overruled.contains(&vps) {
-            return Some((Vec::new(), vec![Turn { vps, job: None, state: TurnState::Cancelled }]));
+            return Some((Vec::new(), vec![BatchItem { vps, job: None, state: BatchItemState::Cancelled }]));
         }
         let is_busy =
-            |turn: &&Turn| !turn.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
-        let most = if work.action == BatchAction::Move { MAX_MOVING_TURNS } else { MAX_POWER_TURNS };
-        (batch.running().count() < batch.most_turns() && batch.running().filter(is_busy).count() < most)
+            |item: &&BatchItem| !item.job.and_then(|id| self.compute.job(id)).is_some_and(Job::awaits_idle);
+        let most = if work.action == BatchAction::Move { MAX_MOVING_ITEMS } else { MAX_POWER_ITEMS };
+        (batch.running().count() < batch.most_items() && batch.running().filter(is_busy).count() < most)
             .then_some(())?;
         let begun = match (work.action, work.idle_seconds) {
             (BatchAction::Replicate | BatchAction::Backup, _) => return Some(self.next_copies(batch)),
@@ -218,8 +218,8 @@ impl Rules<'_> {
             Ok(events) => {
                 let job =
                     events.iter().any(|event| event.kind() == Kind::JobStarted).then(|| self.new_job_id());
-                let state = if events.is_empty() { TurnState::Done } else { TurnState::Running(Vec::new()) };
-                Some((events, vec![Turn { vps, job, state }]))
+                let state = if events.is_empty() { BatchItemState::Done } else { BatchItemState::Running(Vec::new()) };
+                Some((events, vec![BatchItem { vps, job, state }]))
             }
             // The cluster or the customer has all tasks that it may have, until one ends.
             Err(Refused::Full(..) | Refused::Conflict("quota_exceeded", _))
@@ -227,7 +227,7 @@ impl Rules<'_> {
             {
                 None
             }
-            Err(why) => Some((Vec::new(), vec![refused_turn(vps, &why)])),
+            Err(why) => Some((Vec::new(), vec![refused_item(vps, &why)])),
         }
     }
 
@@ -248,53 +248,53 @@ impl Rules<'_> {
     }
 
     /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
-    fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<Turn>) {
-        let (mut by_job, mut turns) = (BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new(), Vec::new());
-        for vps in batch.waiting().take(MAX_TURNS_PER_ENTRY) {
+    fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
+        let (mut by_job, mut items) = (BTreeMap::<&String, (&ScheduleState, Vec<VpsId>)>::new(), Vec::new());
+        for vps in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
             match self.jobs_that_copy(vps, batch.order.work.action == BatchAction::Backup) {
                 Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
-                    turns.push(Turn { vps, job: None, state: TurnState::Running(runs) });
+                    items.push(BatchItem { vps, job: None, state: BatchItemState::Running(runs) });
                     for plan in plans {
                         by_job.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(vps);
                     }
                 }
-                Err(why) => turns.push(refused_turn(vps, &why)),
+                Err(why) => items.push(refused_item(vps, &why)),
             }
             // Each turn names its runs, and all must fit into one event.
-            if MAX_TURNS <= by_job.len() {
+            if MAX_ITEMS <= by_job.len() {
                 break;
             }
         }
-        (by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), turns)
+        (by_job.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), items)
     }
 
     /// `None` while the turn lasts.
-    fn end_of_turn(&self, action: BatchAction, turn: &Turn) -> Option<Turn> {
-        if let TurnState::Running(runs) = &turn.state
+    fn end_of_item(&self, action: BatchAction, item: &BatchItem) -> Option<BatchItem> {
+        if let BatchItemState::Running(runs) = &item.state
             && !runs.is_empty()
         {
-            return self.compute.end_of_copies(turn.vps, runs);
+            return self.compute.end_of_copies(item.vps, runs);
         }
-        let mut state = turn.job.and_then(|id| self.compute.job(id)).map_or(Some(TurnState::Done), end_of)?;
-        if state == TurnState::Done && action != BatchAction::Move {
-            state = self.end_of_power(turn.vps, action != BatchAction::Stop)?;
+        let mut state = item.job.and_then(|id| self.compute.job(id)).map_or(Some(BatchItemState::Done), end_of)?;
+        if state == BatchItemState::Done && action != BatchAction::Move {
+            state = self.end_of_power(item.vps, action != BatchAction::Stop)?;
         }
-        Some(Turn { state, ..*turn })
+        Some(BatchItem { state, ..*item })
     }
 
     /// A start or a stop is over when the server's host has answered it, or cannot.
-    pub(super) fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<TurnState> {
+    pub(super) fn end_of_power(&self, id: VpsId, is_on: bool) -> Option<BatchItemState> {
         let Some(vps) = self.compute.vps(id).filter(|vps| vps.is_on == is_on) else {
-            return Some(TurnState::Cancelled);
+            return Some(BatchItemState::Cancelled);
         };
         if let Err(why) = self.survey_of_active_host(vps.place.host) {
-            return Some(TurnState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
+            return Some(BatchItemState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
         }
         match (self.compute.state_of(vps), &vps.condition.0) {
-            (VpsState::Failed, Condition::Failed(problem)) => Some(TurnState::Failed(problem.clone())),
-            (state, _) => matches!(state, VpsState::Running | VpsState::Stopped).then_some(TurnState::Done),
+            (VpsState::Failed, Condition::Failed(problem)) => Some(BatchItemState::Failed(problem.clone())),
+            (state, _) => matches!(state, VpsState::Running | VpsState::Stopped).then_some(BatchItemState::Done),
         }
     }
 }

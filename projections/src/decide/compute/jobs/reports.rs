@@ -27,7 +27,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
         match report {
             Report::Survey(survey, lease_seconds) => self.record_capabilities(survey, lease_seconds),
-            Report::Condition { vps, turn, condition } => self.record_condition(vps, turn, condition),
+            Report::Condition { vps, generation, condition } => self.record_condition(vps, generation, condition),
             Report::Step { job, step, failures, result } => {
                 let job =
                     self.compute.job(job).filter(|job| job.step() == Some(step) && job.failures == failures);
@@ -104,11 +104,11 @@ impl Rules<'_> {
         is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
     }
 
-    fn record_condition(&self, id: VpsId, turn: u64, condition: Condition) -> Option<Vec<Event>> {
+    fn record_condition(&self, id: VpsId, generation: u64, condition: Condition) -> Option<Vec<Event>> {
         let vps = self
             .compute
             .vps(id)
-            .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == turn)?;
+            .filter(|vps| vps.place.host == self.command.origin.host && vps.generation == generation)?;
         let is_same = match (&vps.condition.0, &condition) {
             // Compare only the codes: the text may differ at every attempt, and each new log entry
             // would trigger another attempt.

@@ -12,12 +12,12 @@ use std::time::Duration;
 use log_format::event::{
     Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchWork, CommandRun, Event, Feature, GuestAccess,
     JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, Point, Privilege, Problem, ProblemCode,
-    SnapshotPurpose, Step, Turn, TurnState, UpdateCommand, UpdateDefined,
+    SnapshotPurpose, Step, BatchItem, BatchItemState, UpdateCommand, UpdateDefined,
 };
 use log_format::ids::{SecretId, VpsId};
 use log_format::time::Timestamp;
 
-use super::batches::{MAX_TURNS, end_of};
+use super::batches::{MAX_ITEMS, end_of};
 use crate::decide::compute::copies::snapshots::MAX_SNAPSHOTS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::guests::check_access;
@@ -69,9 +69,9 @@ impl Job {
 
 impl Batch {
     /// One server goes first, until an update has succeeded.
-    pub(super) fn most_turns(&self) -> usize {
-        let is_proven = || self.turns.values().any(|turn| turn.state == TurnState::Done);
-        self.update.as_ref().map_or(MAX_TURNS, |update| if is_proven() { update.at_once.into() } else { 1 })
+    pub(super) fn most_items(&self) -> usize {
+        let is_proven = || self.items.values().any(|item| item.state == BatchItemState::Done);
+        self.update.as_ref().map_or(MAX_ITEMS, |update| if is_proven() { update.at_once.into() } else { 1 })
     }
 }
 
@@ -101,11 +101,11 @@ impl Compute {
     /// Whether a server may be half updated. No copy is made of it then, so that a failover starts
     /// the data from before.
     pub(in crate::decide::compute) fn is_in_update(&self, id: VpsId) -> bool {
-        let has_turn = |batch: &&Batch| {
-            batch.turns.get(&id).is_some_and(|turn| matches!(turn.state, TurnState::Running(_)))
+        let has_item = |batch: &&Batch| {
+            batch.items.get(&id).is_some_and(|item| matches!(item.state, BatchItemState::Running(_)))
         };
         self.open_batches()
-            .filter(has_turn)
+            .filter(has_item)
             .any(|batch| self.update_in(batch, id).is_some_and(Job::may_have_updated))
     }
 
@@ -155,12 +155,12 @@ fn needs_rollback(job: &Job, vps: &Vps) -> bool {
 }
 
 /// The failure of a turn: that of its update, and what has become of the server.
-fn failed(job: &Job, sequel: &str) -> TurnState {
+fn failed(job: &Job, sequel: &str) -> BatchItemState {
     let own = job
         .end
         .as_ref()
         .and_then(|(_, end)| if let JobOutcome::Failed(own) = end { Some(own) } else { None });
-    TurnState::Failed(match own.or(job.cause.as_ref()) {
+    BatchItemState::Failed(match own.or(job.cause.as_ref()) {
         Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {sequel}")),
         None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {sequel}")),
     })
@@ -177,7 +177,7 @@ fn failure_of(run: &CommandRun) -> Option<String> {
 
 /// What follows for a turn whose update has ended.
 enum Sequel {
-    End(TurnState),
+    End(BatchItemState),
     Rollback(Vec<Event>),
 }
 
@@ -283,30 +283,30 @@ impl Rules<'_> {
             let is_given_up = job.end.as_ref().is_some_and(|(_, end)| *end != JobOutcome::Completed);
             job.may_have_updated() && (job.cause.is_some() || is_given_up || job.has_changed_nothing())
         };
-        let mut jobs = batch.running().filter_map(|turn| self.compute.update_in(batch, turn.vps));
+        let mut jobs = batch.running().filter_map(|item| self.compute.update_in(batch, item.vps));
         if !batch.is_cancelled && jobs.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
         // A rollback is owed to the server, whatever has become of the author's rights.
         let command = Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
         let rules = Rules { rights: Rights::all(), command: &command, ..*self };
-        batch.running().find_map(|turn| {
-            let (mut events, turn) = match rules.sequel_of(batch, turn)? {
-                Sequel::End(state) => (Vec::new(), Turn { state, ..*turn }),
-                Sequel::Rollback(events) => (events, Turn { job: Some(self.new_job_id()), ..turn.clone() }),
+        batch.running().find_map(|item| {
+            let (mut events, item) = match rules.sequel_of(batch, item)? {
+                Sequel::End(state) => (Vec::new(), BatchItem { state, ..*item }),
+                Sequel::Rollback(events) => (events, BatchItem { job: Some(self.new_job_id()), ..item.clone() }),
             };
-            events.push(BatchAdvanced { batch: id, turns: vec![turn], by: by.clone() }.into());
+            events.push(BatchAdvanced { batch: id, items: vec![item], by: by.clone() }.into());
             Some(events)
         })
     }
 
     /// `None` while the turn has to wait.
-    fn sequel_of(&self, batch: &Batch, turn: &Turn) -> Option<Sequel> {
-        let Some((job, vps)) = self.compute.update_in(batch, turn.vps).zip(self.compute.vps(turn.vps)) else {
-            return Some(Sequel::End(TurnState::Cancelled));
+    fn sequel_of(&self, batch: &Batch, item: &BatchItem) -> Option<Sequel> {
+        let Some((job, vps)) = self.compute.update_in(batch, item.vps).zip(self.compute.vps(item.vps)) else {
+            return Some(Sequel::End(BatchItemState::Cancelled));
         };
         let (name, state) = (&vps.profile.name, end_of(job)?);
-        if let Some(rollback) = turn.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
+        if let Some(rollback) = item.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
             return self.end_of_rollback(rollback, vps).map(|sequel| Sequel::End(failed(job, &sequel)));
         }
         let is_needed = needs_rollback(job, vps);
@@ -337,11 +337,11 @@ impl Rules<'_> {
     fn end_of_rollback(&self, rollback: &Job, vps: &Vps) -> Option<String> {
         let (name, kept) = (&vps.profile.name, rollback.label().unwrap_or_default());
         let ended = end_of(rollback)?;
-        Some(if let TurnState::Failed(why) = ended {
+        Some(if let BatchItemState::Failed(why) = ended {
             format!("{name} could not be rolled back: {why}")
-        } else if ended != TurnState::Done {
+        } else if ended != BatchItemState::Done {
             format!("the rollback of {name} was cancelled")
-        } else if let TurnState::Failed(why) = self.end_of_power(vps.id, vps.is_on)? {
+        } else if let BatchItemState::Failed(why) = self.end_of_power(vps.id, vps.is_on)? {
             format!("{name} was rolled back, but does not start: {why}")
         } else {
             format!("{name} was rolled back, and the snapshot {kept} keeps its newer data")

@@ -41,7 +41,7 @@ impl Compute {
     /// Whether the log should get a hook's result: its success, and its first failure.
     pub fn is_hook_news(&self, host: HostId, result: &HookResult) -> bool {
         self.routes.holders.get(&result.address).is_some_and(|holder| {
-            (holder.host, holder.turn) == (host, result.turn)
+            (holder.host, holder.generation) == (host, result.generation)
                 && holder.hook.as_ref().is_none_or(|known| known.is_err() && result.problem.is_none())
         })
     }
@@ -116,9 +116,9 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
-        let turn = self.revision();
+        let generation = self.revision();
         for (_, holder) in self.routes.holders.iter_mut().filter(|(address, own)| is_meant(**address, own)) {
-            (holder.turn, holder.hook) = (turn, None);
+            (holder.generation, holder.hook) = (generation, None);
         }
     }
 
@@ -152,7 +152,7 @@ impl Compute {
             let Some(vps) = chosen else { continue };
             let holder = match before.filter(|before| before.host == vps.place.host) {
                 Some(before) => Holder { vps: vps.id, ..before },
-                None => Holder { host: vps.place.host, vps: vps.id, turn: self.revision(), hook: None },
+                None => Holder { host: vps.place.host, vps: vps.id, generation: self.revision(), hook: None },
             };
             self.routes.holders.insert(address, holder);
         }

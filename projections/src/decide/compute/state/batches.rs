@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    BatchAction, BatchAdvanced, BatchOrdered, JobKind, JobStarted, Subject, Turn, TurnState, UpdateCommand,
+    BatchAction, BatchAdvanced, BatchOrdered, JobKind, JobStarted, Subject, BatchItem, BatchItemState, UpdateCommand,
 };
 use log_format::ids::{BatchId, CommandId, JobId, VpsId};
 use log_format::time::Timestamp;
@@ -13,7 +13,7 @@ use super::Compute;
 
 /// The most ended batches that the state keeps, and the most servers in all of them.
 const MAX_ENDED_BATCHES: usize = 64;
-const MAX_ENDED_TURNS: usize = 9_000;
+const MAX_ENDED_ITEMS: usize = 9_000;
 
 /// The same work for many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +25,8 @@ pub struct Batch {
     /// The servers, with the names and partitions that they had then.
     pub subjects: Vec<Subject>,
     /// The turns that have come.
-    pub turns: BTreeMap<VpsId, Turn>,
+    #[serde(rename = "turns")]
+    pub items: BTreeMap<VpsId, BatchItem>,
     /// Whether the other servers get none.
     pub is_cancelled: bool,
     /// The waiting servers that a later order has switched the other way.
@@ -54,11 +55,11 @@ const fn power_of(action: BatchAction) -> Option<bool> {
 impl Batch {
     /// The servers whose turns are still to come, the next one first.
     pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = VpsId> {
-        self.order.servers.iter().copied().skip(self.turns.len()).take_while(|_| !self.is_cancelled)
+        self.order.servers.iter().copied().skip(self.items.len()).take_while(|_| !self.is_cancelled)
     }
 
-    pub(in crate::decide::compute) fn running(&self) -> impl Iterator<Item = &Turn> {
-        self.turns.values().filter(|turn| matches!(turn.state, TurnState::Running(_)))
+    pub(in crate::decide::compute) fn running(&self) -> impl Iterator<Item = &BatchItem> {
+        self.items.values().filter(|item| matches!(item.state, BatchItemState::Running(_)))
     }
 }
 
@@ -102,7 +103,7 @@ impl Compute {
             order: order.clone(),
             command,
             subjects,
-            turns: BTreeMap::new(),
+            items: BTreeMap::new(),
             is_cancelled: false,
             overruled: BTreeSet::new(),
             started_at: at,
@@ -113,8 +114,8 @@ impl Compute {
     }
 
     pub(super) fn apply_batch_advanced(&mut self, advanced: &BatchAdvanced, at: Timestamp) {
-        let turns = advanced.turns.iter().map(|turn| (turn.vps, turn.clone()));
-        self.change_batch(advanced.batch, at, |batch| batch.turns.extend(turns));
+        let items = advanced.items.iter().map(|item| (item.vps, item.clone()));
+        self.change_batch(advanced.batch, at, |batch| batch.items.extend(items));
     }
 
     pub(super) fn note_update(&mut self, started: &JobStarted, at: Timestamp) {
@@ -136,10 +137,10 @@ impl Compute {
         let ended = BTreeMap::from_iter(
             self.batches().filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
         );
-        let mut turns = 0;
+        let mut items = 0;
         let kept = ended.into_iter().rev().take(MAX_ENDED_BATCHES).take_while(|(_, own)| {
-            turns += own;
-            turns <= MAX_ENDED_TURNS
+            items += own;
+            items <= MAX_ENDED_ITEMS
         });
         let oldest = kept.map(|(at, _)| at).min();
         self.batches.retain(|batch| batch.ended_at.is_none() || oldest <= batch.ended_at);

@@ -42,7 +42,8 @@ pub struct Holder {
     /// The server there that has the address, or one with forwards at it.
     pub vps: VpsId,
     /// Tells this stay from earlier ones.
-    pub turn: u64,
+    #[serde(rename = "turn")]
+    pub generation: u64,
     /// How the hook has ended there; `None`: it has not yet.
     pub hook: Option<Result<(), String>>,
 }

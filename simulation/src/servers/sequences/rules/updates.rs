@@ -1,7 +1,7 @@
 //! Rule 9 for updates: a bad one reaches one server, and that server does not keep it. A good
 //! one stays.
 
-use log_format::event::{JobKind, TurnState};
+use log_format::event::{JobKind, BatchItemState};
 use log_format::ids::{HostId, JobId};
 
 use crate::servers::sequences::Check;
@@ -55,7 +55,7 @@ impl World {
         let state = self.source.state();
         let job = state.job(id).filter(|job| job.has_done_no_harm())?;
         let JobKind::Update { batch, .. } = job.work else { return None };
-        let rollback = state.batch(batch)?.turns.get(&job.vps()?)?.job.filter(|later| *later != id)?;
+        let rollback = state.batch(batch)?.items.get(&job.vps()?)?.job.filter(|later| *later != id)?;
         let name = &state.job(rollback)?.subject.as_ref()?.name;
         let detail = format!("{name} is rolled back, although its command has changed nothing and it serves");
         self.find(Check::NeedlessRollback, detail);
@@ -69,12 +69,12 @@ impl World {
         else {
             return None;
         };
-        let is_untold = match &state.batch(*batch)?.turns.get(&vps.id)?.state {
-            TurnState::Running(_) => return None,
-            TurnState::Failed(problem) => !["could not be rolled back", "was cancelled"]
+        let is_untold = match &state.batch(*batch)?.items.get(&vps.id)?.state {
+            BatchItemState::Running(_) => return None,
+            BatchItemState::Failed(problem) => !["could not be rolled back", "was cancelled"]
                 .iter()
                 .any(|told| problem.detail.contains(told)),
-            TurnState::Done | TurnState::Cancelled | TurnState::Refused(..) => false,
+            BatchItemState::Done | BatchItemState::Cancelled | BatchItemState::Refused(..) => false,
         };
         let holds = self
             .volume((Side::Source, vps.id), vps.place.host)

@@ -24,13 +24,13 @@ const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
 
 /// What a copy sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
+pub(super) enum TransferKind {
     Full,
-    Changes,
+    Incremental,
 }
 
 impl Compute {
-    pub(super) fn extent_of_copy(&self, vps: &Vps, to: &PoolRef, keeper: &SnapshotPurpose) -> Extent {
+    pub(super) fn transfer_kind_of_copy(&self, vps: &Vps, to: &PoolRef, keeper: &SnapshotPurpose) -> TransferKind {
         let has_base = self.points_of(vps.id).iter().any(|point| {
             if matches!(keeper, SnapshotPurpose::Replica(_)) {
                 point.place == *to && self.point(vps.id, point.id, &vps.place).is_some()
@@ -38,28 +38,28 @@ impl Compute {
                 point.keeper == *keeper
             }
         });
-        if has_base { Extent::Changes } else { Extent::Full }
+        if has_base { TransferKind::Incremental } else { TransferKind::Full }
     }
 
-    fn extent_of(&self, job: &Job) -> Option<Extent> {
+    fn transfer_kind_of(&self, job: &Job) -> Option<TransferKind> {
         let JobKind::Copy { to, keeper, .. } = &job.work else { return None };
-        Some(self.extent_of_copy(self.vps(job.vps()?)?, to, keeper))
+        Some(self.transfer_kind_of_copy(self.vps(job.vps()?)?, to, keeper))
     }
 
     /// Whether a server is being sent whole to another host.
     pub(super) fn has_full_replication(&self) -> bool {
         self.open_jobs().any(|job| {
             matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
-                && self.extent_of(job) == Some(Extent::Full)
+                && self.transfer_kind_of(job) == Some(TransferKind::Full)
         })
     }
 
     /// Whether a further copy of a server may go to a site.
-    pub(super) fn has_turn_at_site(&self, site: &String, vps: &Vps, extent: Extent) -> bool {
+    pub(super) fn may_start_copy_to_site(&self, site: &String, vps: &Vps, transfer_kind: TransferKind) -> bool {
         let copies = Vec::from_iter(self.open_jobs().filter(|job| job.site.as_ref() == Some(site)));
-        let full = copies.iter().filter(|job| self.extent_of(job) == Some(Extent::Full)).count();
+        let full = copies.iter().filter(|job| self.transfer_kind_of(job) == Some(TransferKind::Full)).count();
         copies.len() < MAX_COPIES_PER_SITE
-            && (extent == Extent::Changes || full < MAX_FULL_COPIES)
+            && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
             && has_share(&copies, vps)
     }
 }
@@ -73,22 +73,22 @@ impl Rules<'_> {
     }
 
     /// Whether a server's host may send a further copy.
-    pub(super) fn may_send(&self, vps: &Vps, extent: Extent) -> bool {
-        self.has_turn(|job| job.at.host == vps.place.host, vps, extent)
+    pub(super) fn may_send(&self, vps: &Vps, transfer_kind: TransferKind) -> bool {
+        self.may_start_copy(|job| job.at.host == vps.place.host, vps, transfer_kind)
     }
 
-    pub(super) fn may_receive(&self, host: HostId, vps: &Vps, extent: Extent) -> bool {
-        self.has_turn(|job| job.work.target().is_some_and(|to| to.host == host), vps, extent)
+    pub(super) fn may_receive(&self, host: HostId, vps: &Vps, transfer_kind: TransferKind) -> bool {
+        self.may_start_copy(|job| job.work.target().is_some_and(|to| to.host == host), vps, transfer_kind)
     }
 
     /// As many slow copies as a queue may have do not count.
-    fn has_turn(&self, is_of_host: impl Fn(&Job) -> bool, vps: &Vps, extent: Extent) -> bool {
+    fn may_start_copy(&self, is_of_host: impl Fn(&Job) -> bool, vps: &Vps, transfer_kind: TransferKind) -> bool {
         let copies = self.compute.open_jobs().filter(|job| is_of_host(job));
-        let copies = copies.filter(|job| self.compute.extent_of(job) == Some(extent));
+        let copies = copies.filter(|job| self.compute.transfer_kind_of(job) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
         let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
         let copies = Vec::from_iter(copies);
-        let most = if extent == Extent::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
+        let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
         let slow = copies.iter().filter(|job| self.is_slow(job)).count();
         copies.len() < most + slow.min(most) && has_share(&copies, vps)
     }
