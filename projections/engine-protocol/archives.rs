@@ -26,8 +26,9 @@ pub enum ArchiveRequest {
         path: String,
     },
     /// Lists the servers of which the pool with this name has data. Answered by
-    /// [`crate::EngineResponse::Holdings`].
-    Holdings(String),
+    /// [`crate::EngineResponse::StoredServers`].
+    #[serde(rename = "Holdings")]
+    StoredServers(String),
     /// Waits until an [`ArchiveSession::Import`] has made this volume, and fails as that session
     /// does. It also fails if no such session is open for a minute.
     AwaitImport(Fence),
@@ -115,7 +116,7 @@ impl ServerSource {
 
 /// The data of one server in a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Holding {
+pub struct StoredServer {
     /// The server's id.
     pub vps: VpsId,
     /// The engine that runs the pool's data.
@@ -123,14 +124,14 @@ pub struct Holding {
     /// The lowest epoch that the service accepts for the server.
     pub epoch: Epoch,
     /// The server's volume and its snapshots, the oldest first and the volume last.
-    pub copies: Vec<HeldCopy>,
+    pub copies: Vec<StoredCopy>,
     /// The host name inside the guest, if no manifest names the server. It is untrusted.
     pub host_name: Option<String>,
 }
 
 /// A volume or a snapshot in a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeldCopy {
+pub struct StoredCopy {
     /// The snapshot; `None`: the volume.
     pub point: Option<PointId>,
     /// When it came into the pool, as the store knows it.

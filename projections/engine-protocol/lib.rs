@@ -41,7 +41,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
-pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, HeldCopy, Holding, ServerSource};
+pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, StoredCopy, StoredServer, ServerSource};
 pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::guard::{Guard, GuardedNetwork};
@@ -566,7 +566,8 @@ pub enum EngineResponse {
         has_stopped: bool,
     },
     /// The servers of which a pool has data.
-    Holdings(Vec<Holding>),
+    #[serde(rename = "Holdings")]
+    StoredServers(Vec<StoredServer>),
     /// The backups in a repository, the oldest first.
     Backups(Vec<StoredBackup>),
     /// The same, and what else was found.

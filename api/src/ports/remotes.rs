@@ -1,6 +1,6 @@
 //! Other clusters, repositories, and pools that the cluster does not know.
 
-use engine_protocol::{Holding, RepositoryAccess};
+use engine_protocol::{StoredServer, RepositoryAccess};
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, PairingId, PointId, VpsId};
@@ -95,5 +95,5 @@ pub trait Remotes: Send + Sync + 'static {
     fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>>;
 
     /// The servers of which a pool has data, whether the log knows them or not.
-    fn holdings(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>>;
+    fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>>;
 }

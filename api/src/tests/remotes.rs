@@ -1,7 +1,7 @@
 //! What lies outside the cluster: exports, adopted pools and repositories. `tests/it/servers` has
 //! real ones; here the test answers for them.
 
-use engine_protocol::{HeldCopy, Holding, Manifest, RepositoryAccess};
+use engine_protocol::{StoredCopy, StoredServer, Manifest, RepositoryAccess};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use http::{Method, StatusCode};
@@ -98,11 +98,11 @@ impl Remotes for Figures {
         answer(Err(silence()))
     }
 
-    fn holdings(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>> {
-        let copy = |point| HeldCopy { point, made_at: Timestamp::ZERO, manifest: None };
+    fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
+        let copy = |point| StoredCopy { point, made_at: Timestamp::ZERO, manifest: None };
         let (copies, host_name) =
             ([Some(PointId::new([6; 16])), None].map(copy).into(), Some("Old.example.com\n".to_owned()));
-        let held = Holding { vps: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
+        let held = StoredServer { vps: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
         answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
     }
 }

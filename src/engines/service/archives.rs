@@ -1,7 +1,7 @@
 //! Serves the requests about manifests, archives and adopted pools.
 
 mod export;
-mod holdings;
+mod stored_servers;
 mod import;
 mod leftovers;
 mod passes;
@@ -32,7 +32,7 @@ impl Service {
             ArchiveRequest::AdoptPool { name, path } => {
                 self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Survey(self.survey()))
             }
-            ArchiveRequest::Holdings(pool) => self.holdings(&pool, context).map(EngineResponse::Holdings),
+            ArchiveRequest::StoredServers(pool) => self.stored_servers(&pool, context).map(EngineResponse::StoredServers),
             ArchiveRequest::AwaitImport(fence) => {
                 self.await_import(fence, context).map(|()| EngineResponse::Done)
             }

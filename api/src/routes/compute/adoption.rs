@@ -3,7 +3,7 @@
 use api_types::compute::{
     self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
 };
-use engine_protocol::{HeldCopy, Holding, Manifest, ManifestAddress, image_pool};
+use engine_protocol::{StoredCopy, StoredServer, Manifest, ManifestAddress, image_pool};
 use http::StatusCode;
 use log_format::event::{
     BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, VpsSpec,
@@ -82,7 +82,7 @@ fn is_at(pool: &Pool, path: &str) -> bool {
 
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
 /// image or for a source are left out.
-async fn fetch_holdings(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<Holding>), ApiError> {
+async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
     need_all_partitions(call.rights()?)?;
     call.catch_up_with_log().await;
     let (app, pool) = (call.app.clone(), call.path_value("name").to_owned());
@@ -94,7 +94,7 @@ async fn fetch_holdings(call: &mut Call, host: Option<&str>) -> Result<(PoolRef,
     let is_shared = app.ports.reads.views().compute.is_shared(&place);
     let one = VpsId::parse(call.path_value("id")).filter(|_| is_shared).map(|id| image_pool(&place.pool, id));
     let asked = PoolRef { host: place.host, pool: one.unwrap_or_else(|| place.pool.clone()) };
-    let mut holdings = app.ports.engines.holdings(asked).await.map_err(api_error)?;
+    let mut holdings = app.ports.engines.stored_servers(asked).await.map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
     let is_ours = |id: VpsId| compute.vps(id).is_some() || !compute.points_of(id).is_empty();
     holdings.retain(|held| !(is_shared && is_ours(held.vps)));
@@ -113,7 +113,7 @@ struct HoldingQuery {
 
 async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
     let HoldingQuery { host } = call.query()?;
-    let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
+    let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
     let items = holdings.iter().map(|held| Found { compute: &views.compute, place: &place, held }.shown());
     respond::json(StatusCode::OK, &List::whole(items.collect(), views.applied(), now))
@@ -124,7 +124,7 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
 struct Found<'a> {
     compute: &'a Compute,
     place: &'a PoolRef,
-    held: &'a Holding,
+    held: &'a StoredServer,
 }
 
 impl<'a> Found<'a> {
@@ -159,7 +159,7 @@ impl<'a> Found<'a> {
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.
-    fn new_copies(self) -> impl Iterator<Item = (PointId, &'a HeldCopy)> {
+    fn new_copies(self) -> impl Iterator<Item = (PointId, &'a StoredCopy)> {
         let is_new = move |id: PointId| {
             self.compute.point(self.held.vps, id, self.place).is_none()
                 && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
@@ -232,7 +232,7 @@ impl<'a> Found<'a> {
     /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
     fn copies(self, usual: &VpsSpec, cluster: ClusterId) -> Vec<FoundCopy> {
         let manifests = Manifests { compute: self.compute, cluster };
-        let found = self.new_copies().map(|(point, HeldCopy { made_at, manifest, .. })| FoundCopy {
+        let found = self.new_copies().map(|(point, StoredCopy { made_at, manifest, .. })| FoundCopy {
             vps: self.held.vps,
             point,
             taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
@@ -249,7 +249,7 @@ impl<'a> Found<'a> {
 async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let PostHolding { host, name, memory_bytes, network, isolated, start, keep_settings } =
         call.json().await?;
-    let (place, holdings) = fetch_holdings(&mut call, host.as_deref()).await?;
+    let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let (app, write, typed) = (call.app.clone(), call.write()?, call.path_value("id").to_owned());
     let held = holdings.iter().find(|held| VpsId::parse(&typed) == Some(held.vps));
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;

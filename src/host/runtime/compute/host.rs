@@ -13,7 +13,7 @@ use config::Config;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{
-    ArchiveRequest, HealthProbe, EngineRequest, EngineResponse, Holding, PortVisits, Progress, HealthCheck, HealthCheckResult,
+    ArchiveRequest, HealthProbe, EngineRequest, EngineResponse, StoredServer, PortVisits, Progress, HealthCheck, HealthCheckResult,
     Space, TransferRequest, Usage,
 };
 use engines::{Client, since_boot, streams};
@@ -51,7 +51,7 @@ pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long another host may take to say what its raw stream is for.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a host may take to list what a pool holds.
-const HOLDINGS_TIMEOUT: Duration = Duration::from_secs(120);
+const STORED_SERVERS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most snapshots that this host receives at once. The sender of a further one tries again.
 const MAX_INCOMING_TRANSFERS: usize = 16;
 
@@ -64,7 +64,8 @@ pub(super) enum PeerEngineRequest {
     Survey,
     Measure(HostId),
     Bridges,
-    Holdings(String),
+    #[serde(rename = "Holdings")]
+    StoredServers(String),
     /// Asks for a promise to take none of these servers over for so many seconds.
     Promise(u32, Vec<VpsId>),
     Borrowed,
@@ -330,7 +331,7 @@ impl EngineHost {
         Some(match question {
             Ok(
                 PeerEngineRequest::Measure(_)
-                | PeerEngineRequest::Holdings(_)
+                | PeerEngineRequest::StoredServers(_)
                 | PeerEngineRequest::TestCall(_)
                 | PeerEngineRequest::ForeignMachines(..),
             ) if only_senses => Err(Rejection::SensorOnly { host: from }.to_string()),
@@ -362,8 +363,8 @@ impl EngineHost {
                 self.host.confirm().await;
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }
-            PeerEngineRequest::Holdings(pool) => serde_json::to_vec(
-                &self.client.order(EngineRequest::Archive(ArchiveRequest::Holdings(pool))).await,
+            PeerEngineRequest::StoredServers(pool) => serde_json::to_vec(
+                &self.client.order(EngineRequest::Archive(ArchiveRequest::StoredServers(pool))).await,
             ),
             PeerEngineRequest::Promise(seconds, servers) => serde_json::to_vec(
                 &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),
@@ -398,9 +399,9 @@ impl EngineHost {
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
-    pub(super) async fn holdings_of(&self, place: PoolRef) -> Result<Vec<Holding>, Problem> {
-        let asking = self.request_from_host(place.host, PeerEngineRequest::Holdings(place.pool));
-        let answer = timeout(HOLDINGS_TIMEOUT, asking)
+    pub(super) async fn stored_servers_of(&self, place: PoolRef) -> Result<Vec<StoredServer>, Problem> {
+        let asking = self.request_from_host(place.host, PeerEngineRequest::StoredServers(place.pool));
+        let answer = timeout(STORED_SERVERS_TIMEOUT, asking)
             .await
             .unwrap_or_else(|_| Err("it does not answer in time".to_owned()));
         let lost = |why| {
@@ -410,7 +411,7 @@ impl EngineHost {
             )
         };
         let answer: Result<EngineResponse, Problem> = answer.map_err(lost)?;
-        Ok(if let EngineResponse::Holdings(holdings) = answer? { holdings } else { Vec::new() })
+        Ok(if let EngineResponse::StoredServers(stored_servers) = answer? { stored_servers } else { Vec::new() })
     }
 
     async fn fetch_live_data<T: DeserializeOwned>(

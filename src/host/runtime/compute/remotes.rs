@@ -1,7 +1,7 @@
 //! The way to everything outside the cluster's log, for the API and for the steps of jobs.
 
 use api::ports::{DraftInvitation, Remotes, SiteInventory, SubmitError};
-use engine_protocol::{Holding, RepositoryAccess};
+use engine_protocol::{StoredServer, RepositoryAccess};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, Output, PoolRef, Problem, ProblemCode, Rate, Sealed};
@@ -107,7 +107,7 @@ impl Remotes for EngineHost {
         async move { self.access_to(&dataset).await }.boxed()
     }
 
-    fn holdings(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<Holding>, Problem>> {
-        self.holdings_of(place).boxed()
+    fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
+        self.stored_servers_of(place).boxed()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use engine_protocol::{HeldCopy, Holding};
+use engine_protocol::{StoredCopy, StoredServer};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::{Epoch, VpsId};
 
@@ -23,32 +23,32 @@ const MAX_HOST_NAME_CHARACTERS: usize = 64;
 const MAX_READERS: usize = 16;
 
 impl Service {
-    pub(super) fn holdings(&self, pool: &str, context: &CallContext) -> Result<Vec<Holding>, Problem> {
+    pub(super) fn stored_servers(&self, pool: &str, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
         if let Some((shared, vps)) = parts_of(pool) {
-            return self.holding_in_image(&*self.pools.shared(shared)?, vps).map(Vec::from_iter);
+            return self.stored_server_in_image(&*self.pools.shared(shared)?, vps).map(Vec::from_iter);
         }
         if let Ok(shared) = self.pools.shared(pool) {
-            return self.holdings_in_ceph(&shared, context);
+            return self.stored_servers_in_ceph(&shared, context);
         }
-        let (store, mut holdings, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
+        let (store, mut stored_servers, mut count) = (self.pools.get(pool)?, Vec::new(), 0);
         for vps in store.servers()? {
             context.check()?;
-            let holding = self.holding(store.as_ref(), vps)?;
-            count += holding.copies.len();
+            let stored_server = self.stored_server(store.as_ref(), vps)?;
+            count += stored_server.copies.len();
             if MAX_COPIES < count {
                 return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
             }
-            holdings.extend((!holding.copies.is_empty()).then_some(holding));
+            stored_servers.extend((!stored_server.copies.is_empty()).then_some(stored_server));
         }
-        Ok(holdings)
+        Ok(stored_servers)
     }
 
     /// An image that cannot be read, such as a half-made one, does not hide the others.
-    fn holdings_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<Holding>, Problem> {
+    fn stored_servers_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
         let all = pool.foreign_servers()?;
         let read = |vps: &VpsId| {
             let warn = |problem: &Problem| tracing::warn!(%vps, "cannot read an image: {problem}");
-            context.check().and_then(|()| self.holding_in_image(pool, *vps)).inspect_err(warn).ok()?
+            context.check().and_then(|()| self.stored_server_in_image(pool, *vps)).inspect_err(warn).ok()?
         };
         let found = std::thread::scope(|scope| {
             let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
@@ -59,14 +59,14 @@ impl Service {
     }
 
     /// The snapshots in an image go where its server goes, so an image without a volume is left out.
-    fn holding_in_image(&self, pool: &SharedPool, vps: VpsId) -> Result<Option<Holding>, Problem> {
+    fn stored_server_in_image(&self, pool: &SharedPool, vps: VpsId) -> Result<Option<StoredServer>, Problem> {
         let found = pool.read_unused(vps, |store, claimed| {
-            self.holding(store, vps).map(|own| Holding { epoch: own.epoch.max(claimed.next()), ..own })
+            self.stored_server(store, vps).map(|own| StoredServer { epoch: own.epoch.max(claimed.next()), ..own })
         })?;
         Ok(found.filter(|own| own.copies.iter().any(|copy| copy.point.is_none())))
     }
 
-    fn holding(&self, store: &dyn VolumeStore, vps: VpsId) -> Result<Holding, Problem> {
+    fn stored_server(&self, store: &dyn VolumeStore, vps: VpsId) -> Result<StoredServer, Problem> {
         let (home, engine, mut copies) = (store.home(), store.kind().engine(), Vec::new());
         // The snapshot of an image has the id of its volume.
         let points = store.snapshots(vps)?.into_iter().map(|snapshot| snapshot.point);
@@ -74,11 +74,11 @@ impl Service {
             let manifest = manifests::read(&home, vps, Some(point));
             let made_at =
                 manifest.as_ref().map_or_else(|| store.made_at(vps, point), |own| Ok(own.taken_at))?;
-            copies.push(HeldCopy { point: Some(point), made_at, manifest });
+            copies.push(StoredCopy { point: Some(point), made_at, manifest });
         }
         let (newest, volume) = (copies.last().and_then(|copy| copy.point), store.volume(vps)?);
         if let Some(folder) = &volume {
-            copies.push(HeldCopy {
+            copies.push(StoredCopy {
                 point: None,
                 made_at: modified_at(folder)?,
                 manifest: manifests::read(&home, vps, None),
@@ -97,7 +97,7 @@ impl Service {
         }
         let epoch =
             Epoch::new(self.fences.epoch(vps)?.get().saturating_add(self.fences.is_wiped(vps).into()));
-        Ok(Holding { vps, engine, epoch, copies, host_name: name.into_inner() })
+        Ok(StoredServer { vps, engine, epoch, copies, host_name: name.into_inner() })
     }
 }
 
