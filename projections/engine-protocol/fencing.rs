@@ -62,7 +62,7 @@ pub struct Orders {
     /// The networks that get a probe port.
     pub networks: Vec<ProbedNetwork>,
     /// The servers of other hosts that it asks for, or claims.
-    pub watched: Vec<Watched>,
+    pub watched: Vec<WatchedServer>,
     /// The telephone systems of other hosts for which it stands by.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sip_targets: Vec<SipTarget>,
@@ -108,7 +108,7 @@ pub struct ProbedNetwork {
 
 /// What an agent does about a server of another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Duty {
+pub enum WatchMode {
     /// It finds out whether the server answers.
     Ask,
     /// It claims the server for as long as that does not answer.
@@ -122,7 +122,7 @@ pub enum Duty {
 /// A server that another host runs, or may still run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Watched {
+pub struct WatchedServer {
     /// The server.
     pub vps: VpsId,
     /// That host.
@@ -136,7 +136,8 @@ pub struct Watched {
     /// The MAC address of that card.
     pub mac: Mac,
     /// What is to be done.
-    pub duty: Duty,
+    #[serde(rename = "duty")]
+    pub mode: WatchMode,
 }
 
 /// What an agent knows of a watched server.
@@ -169,7 +170,7 @@ pub struct Findings {
 /// What the kernel knows of a server that its gateway fences. Times are those of the boot clock,
 /// and zero means never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Gate {
+pub struct LeaseGate {
     /// The highest epoch in which the server is known to be this host's.
     pub epoch: Epoch,
     /// When a majority, the gateway or the agent last renewed its lease.
@@ -182,7 +183,7 @@ pub struct Gate {
     pub asked_at: Duration,
 }
 
-impl Gate {
+impl LeaseGate {
     /// Whether the server's ports pass frames.
     pub fn is_open(&self, now: Duration) -> bool {
         self.claimed_at < self.renewed_at && now < self.renewed_at + GATEWAY_LEASE

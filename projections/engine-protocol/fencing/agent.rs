@@ -6,10 +6,10 @@
 //! target:  asks for the server ──> silent ──> claims it for 7 s ──> it is off the network
 //! ```
 
-mod checking;
-mod holding;
+mod sip_checks;
+mod source_side;
 mod probing;
-mod watching;
+mod standby_side;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -18,13 +18,13 @@ use std::time::Duration;
 use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, VpsId};
 
-use self::checking::{Checking, Standing};
-use self::holding::Holding;
+use self::sip_checks::{SipChecks, ServerStatus};
+use self::source_side::SourceSide;
 use self::probing::{Gateway, PROBE_INTERVAL, Probe};
-pub use self::watching::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
-use self::watching::{Voice, Watching};
-use super::budget::{AGENT_SHARE, Budget};
-use super::{Findings, Gate, Orders, SipTarget, Watched};
+pub use self::standby_side::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
+use self::standby_side::{AnsweredBy, StandbySide};
+use super::budget::{AGENT_SHARE, ArpBudget};
+use super::{Findings, LeaseGate, Orders, SipTarget, WatchedServer};
 
 /// How often a gateway is asked that has stopped answering, while servers need it.
 const URGENT_INTERVAL: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ const NEEDED_WEIGHT: u32 = 8;
 
 /// The purpose of a frame between two agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Notice {
+pub enum NoticeKind {
     /// The named host is on this network. It takes the way of a claim, and so tests that way.
     Beacon,
     /// Does the named host run these servers? They are still its own in these epochs.
@@ -65,7 +65,7 @@ pub enum Frame {
     /// An IP packet that the bridge forwards back to the port, through the host's firewall.
     Loop,
     /// A signed broadcast about the servers of a host.
-    Notice(Notice, HostId, Vec<(VpsId, Epoch)>),
+    NoticeKind(NoticeKind, HostId, Vec<(VpsId, Epoch)>),
     /// A signed broadcast of a host whose gateway does not answer.
     Doubt(HostId),
     /// Its signed answer.
@@ -79,7 +79,7 @@ pub enum Frame {
 
 /// What an agent asks of its shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Act {
+pub enum AgentAction {
     /// Send a frame on the network with this name.
     Send(String, Frame),
     /// Let a server's lease count from this time.
@@ -92,7 +92,7 @@ pub enum Act {
 
 /// A server that runs on this host, and that its gateway fences.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
+pub struct LocalServer {
     /// The server.
     pub vps: VpsId,
     /// The name of its network.
@@ -100,26 +100,26 @@ pub struct Held {
     /// Its address there.
     pub address: IpAddr,
     /// The kernel's state, which may be a moment old.
-    pub gate: Gate,
+    pub gate: LeaseGate,
 }
 
 /// The parts of the agent that ask for servers. They take turns.
 #[derive(Debug, Clone, Copy, Default)]
-enum Asker {
+enum AgentPart {
     #[default]
-    Watching,
-    Holding,
-    Checking,
+    StandbySide,
+    SourceSide,
+    SipChecks,
 }
 
-impl Asker {
+impl AgentPart {
     const COUNT: usize = 3;
 
     const fn next(self) -> Self {
         match self {
-            Self::Watching => Self::Holding,
-            Self::Holding => Self::Checking,
-            Self::Checking => Self::Watching,
+            Self::StandbySide => Self::SourceSide,
+            Self::SourceSide => Self::SipChecks,
+            Self::SipChecks => Self::StandbySide,
         }
     }
 }
@@ -129,13 +129,13 @@ impl Asker {
 pub struct Agent {
     host: HostId,
     probes: BTreeMap<String, Probe>,
-    holding: Holding,
-    watching: Watching,
-    checking: Checking,
+    source_side: SourceSide,
+    standby_side: StandbySide,
+    sip_checks: SipChecks,
     /// All questions, and those for servers among them.
-    budget: Budget,
-    server_budget: Budget,
-    asker: Asker,
+    budget: ArpBudget,
+    server_budget: ArpBudget,
+    agent_part: AgentPart,
 }
 
 impl Agent {
@@ -149,30 +149,30 @@ impl Agent {
             probe.order(network, now);
             self.probes.insert(network.name.clone(), probe);
         }
-        self.watching.order(&orders.watched, now);
-        self.checking.order(&orders.sip_targets);
+        self.standby_side.order(&orders.watched, now);
+        self.sip_checks.order(&orders.sip_targets);
     }
 
     /// Does what is due, and returns when to call it again at the latest.
-    pub fn tick(&mut self, held: &[Held], now: Duration, acts: &mut Vec<Act>) -> Duration {
+    pub fn tick(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) -> Duration {
         self.probes.values_mut().for_each(|probe| probe.tick(self.host, now, acts));
         let gateway_of = |name: &str| self.probes.get(name).map(|probe| probe.gateway).unwrap_or_default();
-        self.holding.tick(held, gateway_of, now, acts);
-        let is_claiming = self.watching.tick(gateway_of, now, acts);
-        let standing_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
-            true => self.watching.standing_of(target),
-            false => Standing::Undisturbed,
+        self.source_side.tick(held, gateway_of, now, acts);
+        let is_claiming = self.standby_side.tick(gateway_of, now, acts);
+        let status_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
+            true => self.standby_side.status_of(target),
+            false => ServerStatus::Undisturbed,
         };
-        self.checking.tick(standing_of, now, acts);
+        self.sip_checks.tick(status_of, now, acts);
         self.ask_servers(held, SERVERS_FIRST, now, acts);
         self.ask_gateways(held, now, acts);
         self.ask_servers(held, SERVERS_AT_MOST, now, acts);
         now + if is_claiming { CLAIM_INTERVAL } else { URGENT_INTERVAL }
     }
 
-    fn ask_servers(&mut self, held: &[Held], limit: usize, now: Duration, acts: &mut Vec<Act>) {
+    fn ask_servers(&mut self, held: &[LocalServer], limit: usize, now: Duration, acts: &mut Vec<AgentAction>) {
         while self.budget.has_room(AGENT_SHARE, now) && self.server_budget.has_room(limit, now) {
-            let Some(question) = (0..Asker::COUNT).find_map(|_| self.next_question(held, now)) else {
+            let Some(question) = (0..AgentPart::COUNT).find_map(|_| self.next_question(held, now)) else {
                 return;
             };
             self.budget.book(AGENT_SHARE, now);
@@ -181,21 +181,21 @@ impl Agent {
         }
     }
 
-    fn next_question(&mut self, held: &[Held], now: Duration) -> Option<Act> {
-        let asker = self.asker;
-        self.asker = asker.next();
-        match asker {
-            Asker::Watching => self.watching.ask(|vps| self.checking.has_fallen_silent(vps, now), now),
-            Asker::Holding => self.holding.ask(held, now),
-            Asker::Checking => self.checking.ask(now),
+    fn next_question(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
+        let agent_part = self.agent_part;
+        self.agent_part = agent_part.next();
+        match agent_part {
+            AgentPart::StandbySide => self.standby_side.ask(|vps| self.sip_checks.has_fallen_silent(vps, now), now),
+            AgentPart::SourceSide => self.source_side.ask(held, now),
+            AgentPart::SipChecks => self.sip_checks.ask(now),
         }
     }
 
     /// Asks the gateways that are due, those first that have waited longest.
-    fn ask_gateways(&mut self, held: &[Held], now: Duration, acts: &mut Vec<Act>) {
-        let kept = held.iter().filter(|own| !self.holding.is_replaced(own));
+    fn ask_gateways(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
+        let kept = held.iter().filter(|own| !self.source_side.is_replaced(own));
         let with_servers = BTreeSet::from_iter(kept.clone().map(|own| own.network.as_str()));
-        let mut followed_closely = self.watching.urgent_networks(now);
+        let mut followed_closely = self.standby_side.urgent_networks(now);
         followed_closely.extend(kept.filter(|own| !own.gate.is_open(now)).map(|own| own.network.as_str()));
         let mut due = Vec::new();
         for probe in self.probes.values_mut().filter(|probe| !probe.network.is_unshared) {
@@ -224,14 +224,14 @@ impl Agent {
     }
 
     /// A frame has arrived on the network with this name. A notice has a valid signature.
-    pub fn hear(&mut self, (name, frame): (&str, &Frame), held: &[Held], now: Duration, acts: &mut Vec<Act>) {
+    pub fn hear(&mut self, (name, frame): (&str, &Frame), held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
         let Some(probe) = self.probes.get_mut(name) else { return };
         let own = held.iter().filter(|own| own.network == name);
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
-            Frame::Notice(Notice::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
-            Frame::Notice(Notice::Beacon, host, _) => probe.hear_beacon(*host, now),
+            Frame::NoticeKind(NoticeKind::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
+            Frame::NoticeKind(NoticeKind::Beacon, host, _) => probe.hear_beacon(*host, now),
             Frame::Doubt(host) => probe.hear_doubt(*host),
             Frame::Reply { doubters, reaches_gateway } => {
                 if doubters.contains(&self.host) {
@@ -243,32 +243,32 @@ impl Agent {
                 let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
                 // The lease counts from the question, so a late answer gives no extra time.
                 let open = own.filter(|own| own.gate.is_open(now));
-                acts.extend(open.map(|own| Act::Renew(own.vps, asked_at)));
+                acts.extend(open.map(|own| AgentAction::Renew(own.vps, asked_at)));
             }
             // A router with proxy ARP answers for any address.
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
             Frame::Has(address, mac) => {
-                own.filter(|own| own.address == *address).for_each(|own| self.holding.note_rival(own, now));
-                let is_meant = |watched: &Watched| watched.address == *address && watched.mac == *mac;
-                self.watching.answered(is_meant, Voice::Server, now);
+                own.filter(|own| own.address == *address).for_each(|own| self.source_side.note_rival(own, now));
+                let is_meant = |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
+                self.standby_side.answered(is_meant, AnsweredBy::Server, now);
             }
-            Frame::Notice(Notice::Here, host, servers) => {
+            Frame::NoticeKind(NoticeKind::Here, host, servers) => {
                 let is_named = |vps| servers.iter().any(|(named, _)| *named == vps);
-                let is_meant = |watched: &Watched| watched.holder == *host && is_named(watched.vps);
-                self.watching.answered(is_meant, Voice::Agent, now);
+                let is_meant = |watched: &WatchedServer| watched.holder == *host && is_named(watched.vps);
+                self.standby_side.answered(is_meant, AnsweredBy::Agent, now);
             }
-            Frame::Notice(notice @ (Notice::Ask | Notice::Claim | Notice::Replaced), host, servers) => {
+            Frame::NoticeKind(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
                 let named =
-                    |own: &'_ Held| servers.iter().find(|(vps, _)| *vps == own.vps).map(|named| named.1);
+                    |own: &'_ LocalServer| servers.iter().find(|(vps, _)| *vps == own.vps).map(|named| named.1);
                 let is_reached = probe.gateway.is_reached(now);
-                let is_here = |own: &&Held| {
+                let is_here = |own: &&LocalServer| {
                     named(own).filter(|_| *host == self.host).is_some_and(|epoch| {
-                        self.holding.is_here(own, (*notice, epoch), (is_reached, now), acts)
+                        self.source_side.is_here(own, (*notice, epoch), (is_reached, now), acts)
                     })
                 };
                 let here = Vec::from_iter(own.filter(is_here).map(|own| (own.vps, own.gate.epoch)));
                 if !here.is_empty() {
-                    acts.push(Act::Send(name.to_owned(), Frame::Notice(Notice::Here, self.host, here)));
+                    acts.push(AgentAction::Send(name.to_owned(), Frame::NoticeKind(NoticeKind::Here, self.host, here)));
                 }
             }
         }
@@ -276,9 +276,9 @@ impl Agent {
 
     /// A server has answered an [`Act::AskSip`].
     pub fn hear_sip(&mut self, vps: VpsId, now: Duration) {
-        if let Some(target) = self.checking.answered(vps, now) {
-            let is_meant = |watched: &Watched| watched.vps == vps && watched.holder == target.holder;
-            self.watching.answered(is_meant, Voice::Server, now);
+        if let Some(target) = self.sip_checks.answered(vps, now) {
+            let is_meant = |watched: &WatchedServer| watched.vps == vps && watched.holder == target.holder;
+            self.standby_side.answered(is_meant, AnsweredBy::Server, now);
         }
     }
 
@@ -296,7 +296,7 @@ impl Agent {
 
     /// What the agent knows now. Its shell adds what it knows of the host.
     pub fn findings(&self, now: Duration) -> Findings {
-        let mut findings = Findings { watch_statuses: self.watching.watch_statuses(now), ..Findings::default() };
+        let mut findings = Findings { watch_statuses: self.standby_side.watch_statuses(now), ..Findings::default() };
         for (name, probe) in &self.probes {
             let Some(path) = probe.path(now) else { continue };
             if path.gateway.is_none() && probe.is_outvoted(now) {

@@ -15,9 +15,9 @@ const WINDOW: Duration = Duration::from_secs(1);
 
 /// The times of the frames of the last second and of those that wait, the oldest first.
 #[derive(Debug, Clone, Default)]
-pub struct Budget(VecDeque<Duration>);
+pub struct ArpBudget(VecDeque<Duration>);
 
-impl Budget {
+impl ArpBudget {
     /// A budget of which nothing is spent.
     pub const fn new() -> Self {
         Self(VecDeque::new())

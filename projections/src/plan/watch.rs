@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    Duty, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, WatchStatus,
-    SipTarget, Watched,
+    WatchMode, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, WatchStatus,
+    SipTarget, WatchedServer,
 };
 use ipnet::IpNet;
 use log_format::event::{
@@ -53,18 +53,18 @@ impl Watch {
         let mut watched = BTreeMap::new();
         let suspects = compute.engine_hosts().filter(|host| *host != self.host).filter(is_suspect);
         let asked = suspects.flat_map(|host| compute.servers_at(host));
-        let asked = asked.filter(|vps| vps.is_on && self.stands_by(compute, vps)).map(|vps| (vps, Duty::Ask));
+        let asked = asked.filter(|vps| vps.is_on && self.stands_by(compute, vps)).map(|vps| (vps, WatchMode::Ask));
         let claimed = takeovers.iter().filter_map(|job| {
             let has_waited = self.waiting.get(&job.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
-            let duty = match job.step() {
-                Some(Step::Stop) if compute.gives_way(job) => Duty::ClaimIfSilent,
-                Some(Step::Stop) if !has_waited && !is_suspect(&job.at.host) => Duty::Ask,
-                _ => Duty::Claim,
+            let mode = match job.step() {
+                Some(Step::Stop) if compute.gives_way(job) => WatchMode::ClaimIfSilent,
+                Some(Step::Stop) if !has_waited && !is_suspect(&job.at.host) => WatchMode::Ask,
+                _ => WatchMode::Claim,
             };
-            Some((compute.vps(job.vps()?)?, duty))
+            Some((compute.vps(job.vps()?)?, mode))
         });
-        for (vps, duty) in asked.chain(claimed).filter(|(vps, _)| compute.fence_of(vps.id).is_some()) {
-            let order = order_for(compute, vps, (vps.place.host, compute.settled_epoch(vps)), duty);
+        for (vps, mode) in asked.chain(claimed).filter(|(vps, _)| compute.fence_of(vps.id).is_some()) {
+            let order = order_for(compute, vps, (vps.place.host, compute.settled_epoch(vps)), mode);
             watched.extend(order.map(|order| (vps.id, order)));
         }
         let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
@@ -117,7 +117,7 @@ impl Watch {
 
     /// The claims go on until the former host has stopped its instance, so that an overlap ends as
     /// soon as any frame passes.
-    fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = Watched> {
+    fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
         compute.leftovers().filter_map(move |(left, job)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains else {
                 return None;
@@ -133,7 +133,7 @@ impl Watch {
             let vps = compute.vps(left.vps).filter(|vps| is_takeover && vps.place.host != left.place.host)?;
             let is_concerned = vps.place.host == self.host || self.stands_by(compute, vps);
             (is_concerned && left.place.host != self.host).then_some(())?;
-            order_for(compute, vps, (left.place.host, epoch), Duty::Replace)
+            order_for(compute, vps, (left.place.host, epoch), WatchMode::Replace)
         })
     }
 
@@ -184,7 +184,7 @@ impl Watch {
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
         let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.vps, own)));
         let watch_status = |vps: &Vps| {
-            let is_asked = |own: &Watched| (own.vps, own.holder) == (vps.id, vps.place.host);
+            let is_asked = |own: &WatchedServer| (own.vps, own.holder) == (vps.id, vps.place.host);
             let current = |own: &&WatchStatus| own.epoch == compute.settled_epoch(vps);
             seen.get(&vps.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
         };
@@ -237,7 +237,7 @@ impl Watch {
     }
 }
 
-fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), duty: Duty) -> Option<Watched> {
+fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), mode: WatchMode) -> Option<WatchedServer> {
     let first = || vps.profile.addresses().next().map(|own| (&own.network, own.address));
     let (network, address) =
         compute.fence_of(vps.id).map(|own| (&own.network, own.address)).or_else(first)?;
@@ -245,5 +245,5 @@ fn order_for(compute: &Compute, vps: &Vps, (holder, epoch): (HostId, Epoch), dut
     // A server keeps the card that it runs with until its host hears of a change, or of its removal.
     let running = if let Condition::Running(mac) = vps.condition.0 { mac } else { None };
     let mac = running.or(vps.profile.nics.first().map(|card| card.mac)).unwrap_or(Mac([0; 6]));
-    is_probed.then(|| Watched { vps: vps.id, holder, epoch, network: network.clone(), address, mac, duty })
+    is_probed.then(|| WatchedServer { vps: vps.id, holder, epoch, network: network.clone(), address, mac, mode })
 }

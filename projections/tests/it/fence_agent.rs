@@ -6,8 +6,8 @@ mod lan;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::fencing::agent::{Act, Agent, CLAIM_INTERVAL, Frame, Held, Notice};
-use engine_protocol::fencing::{Duty, Gate, Orders, ProbedNetwork, Watched};
+use engine_protocol::fencing::agent::{AgentAction, Agent, CLAIM_INTERVAL, Frame, LocalServer, NoticeKind};
+use engine_protocol::fencing::{WatchMode, LeaseGate, Orders, ProbedNetwork, WatchedServer};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, VpsId};
 
@@ -22,17 +22,17 @@ fn address(last: u8) -> IpAddr {
     [192, 0, 2, last].into()
 }
 
-fn orders(host: u64, duty: Option<Duty>) -> Orders {
+fn orders(host: u64, mode: Option<WatchMode>) -> Orders {
     let (name, guest) = ("lan".to_owned(), "192.0.2.9/24".parse().unwrap());
     let (holder, epoch) = (HostId::new(1), Epoch::new(1));
-    let watched = duty.map(|duty| Watched {
+    let watched = mode.map(|mode| WatchedServer {
         vps: PBX,
         holder,
         epoch,
         network: name.clone(),
         address: address(9),
         mac: CARD,
-        duty,
+        mode,
     });
     let network = ProbedNetwork {
         name,
@@ -56,7 +56,7 @@ fn orders(host: u64, duty: Option<Duty>) -> Orders {
 struct Pair {
     source: Agent,
     target: Agent,
-    gate: Gate,
+    gate: LeaseGate,
     has_successor: bool,
     random: u64,
 }
@@ -67,23 +67,23 @@ impl Pair {
         (self.random >> 33) % 100 < percent
     }
 
-    fn held(&self) -> [Held; 1] {
-        [Held { vps: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
+    fn held(&self) -> [LocalServer; 1] {
+        [LocalServer { vps: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
     }
 
     /// Carries out what the source does. So many percent of the frames pass its port.
-    fn act(&mut self, mut acts: Vec<Act>, link: u64, now: Duration) {
+    fn act(&mut self, mut acts: Vec<AgentAction>, link: u64, now: Duration) {
         while let Some(act) = acts.pop() {
             let answer = match act {
-                Act::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
-                Act::Send(..) if !self.chance(link) => continue,
-                Act::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
-                Act::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, CARD),
-                Act::Send(_, frame) => {
+                AgentAction::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
+                AgentAction::Send(..) if !self.chance(link) => continue,
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, CARD),
+                AgentAction::Send(_, frame) => {
                     self.target.hear(("lan", &frame), &[], now, &mut Vec::new());
                     continue;
                 }
-                Act::Confirm(..) | Act::AskSip(_) => continue,
+                AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
             };
             if self.chance(link) {
                 self.source.hear(("lan", &answer), &self.held(), now, &mut acts);
@@ -100,16 +100,16 @@ impl Pair {
         self.target.tick(&[], now, &mut sent);
         for act in sent {
             match act {
-                Act::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
                     self.target.hear(("lan", &Frame::Has(asked, ROUTER)), &[], now, &mut Vec::new());
                 }
-                Act::Send(_, frame @ Frame::Notice(notice, ..)) if self.chance(link) => {
-                    if matches!(notice, Notice::Claim | Notice::Replaced) {
+                AgentAction::Send(_, frame @ Frame::NoticeKind(notice, ..)) if self.chance(link) => {
+                    if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }
                     self.source.hear(("lan", &frame), &self.held(), now, &mut own);
                 }
-                Act::Send(..) | Act::Renew(..) | Act::Confirm(..) | Act::AskSip(_) => {}
+                AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => {}
             }
         }
         own.into_iter().for_each(|act| self.act(vec![act], link, now));
@@ -120,16 +120,16 @@ impl Pair {
 /// the server has failed over, and whether its source serves at the end.
 fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
     let at = |step| CLAIM_INTERVAL * u32::try_from(step).unwrap();
-    let gate = Gate { epoch: Epoch::new(1), renewed_at: at(1), ..Gate::default() };
+    let gate = LeaseGate { epoch: Epoch::new(1), renewed_at: at(1), ..LeaseGate::default() };
     let mut pair =
         Pair { source: Agent::default(), target: Agent::default(), gate, has_successor: false, random: seed };
     pair.source.order(&orders(1, None), at(1));
-    pair.target.order(&orders(2, Some(Duty::ClaimIfSilent)), at(1));
+    pair.target.order(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
     for step in 1..60 * SECOND {
         let (link, now) = (step.checked_sub(BEGIN).map_or(100, &link), at(step));
         pair.step(link, now);
         if pair.target.findings(now).watch_statuses.iter().any(|own| own.is_fenced) {
-            pair.target.order(&orders(2, Some(Duty::Replace)), now);
+            pair.target.order(&orders(2, Some(WatchMode::Replace)), now);
             pair.has_successor = true;
         }
         assert!(!(pair.has_successor && pair.gate.is_open(now)), "twice at {now:?} with the seed {seed}");

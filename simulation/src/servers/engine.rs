@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::fencing::agent::Agent;
-use engine_protocol::fencing::{FencedServer, Gate};
+use engine_protocol::fencing::{FencedServer, LeaseGate};
 use engine_protocol::{
     ArchiveRequest, Contents, EngineRequest, EngineResponse, Fence, LeaseGrant, MigrationRequest, RunConfig,
     Running, SharedRequest, Startable,
@@ -51,7 +51,7 @@ pub(super) struct Engine {
     /// `None`: the kernel unplugs it instead.
     leases: BTreeMap<VpsId, (Duration, Option<Duration>)>,
     /// What the kernel knows of the servers that their gateway fences.
-    pub(super) gates: BTreeMap<VpsId, (FencedServer, Gate)>,
+    pub(super) gates: BTreeMap<VpsId, (FencedServer, LeaseGate)>,
     pub(super) agent: Agent,
     /// What may start without the cluster, and what a person has started from a recovery point.
     pub(super) startable: Vec<Startable>,

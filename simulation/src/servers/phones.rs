@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use engine_protocol::fencing::agent::{Act, Frame, Held, Notice};
-use engine_protocol::fencing::{Gate, REQUESTS_PAUSE, SipTarget};
+use engine_protocol::fencing::agent::{AgentAction, Frame, LocalServer, NoticeKind};
+use engine_protocol::fencing::{LeaseGate, REQUESTS_PAUSE, SipTarget};
 use log_format::event::Mac;
 use log_format::ids::{HostId, VpsId};
 
@@ -78,7 +78,7 @@ impl Phones {
 }
 
 /// What the classifier notes of a request to a server, and of its answer.
-fn note_request(gate: &mut Gate, is_answered: bool, now: Duration) {
+fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
     if gate.asked_since.is_zero() || gate.asked_at + REQUESTS_PAUSE <= now {
         gate.asked_since = now;
     }
@@ -106,10 +106,10 @@ impl Engine {
         self.gates.get(&vps).is_some_and(|(_, gate)| gate.is_mute())
     }
 
-    fn held(&self) -> Vec<Held> {
+    fn held(&self) -> Vec<LocalServer> {
         let running = self.gates.iter().filter(|(vps, _)| self.guests.contains_key(vps));
         running
-            .map(|(vps, (fence, gate))| Held {
+            .map(|(vps, (fence, gate))| LocalServer {
                 vps: *vps,
                 network: fence.network.clone(),
                 address: fence.address,
@@ -118,7 +118,7 @@ impl Engine {
             .collect()
     }
 
-    fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<Act> {
+    fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
         let mut acts = Vec::new();
         let held = self.held();
         self.agent.hear((network, frame), &held, now, &mut acts);
@@ -127,7 +127,7 @@ impl Engine {
 
     /// What the kernel and the guests do with a frame. Returns their answer.
     fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
-        if let Frame::Notice(Notice::Claim | Notice::Replaced, _, servers) = frame {
+        if let Frame::NoticeKind(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
             for (vps, epoch) in servers.iter().filter(|(vps, _)| self.guests.contains_key(vps)) {
                 let claimed = self.gates.get_mut(vps).filter(|(_, gate)| gate.epoch < *epoch);
                 claimed.into_iter().for_each(|(_, gate)| gate.claimed_at = now);
@@ -160,14 +160,14 @@ impl Site {
             let Some((host, act)) = acts.pop_front() else { return };
             let gates = self.engines.get_mut(&host).map(|engine| &mut engine.gates);
             match (act, gates) {
-                (Act::Renew(vps, at), Some(gates)) => {
+                (AgentAction::Renew(vps, at), Some(gates)) => {
                     gates.entry(vps).and_modify(|(_, gate)| gate.renewed_at = gate.renewed_at.max(at));
                 }
-                (Act::Confirm(vps, epoch), Some(gates)) => {
+                (AgentAction::Confirm(vps, epoch), Some(gates)) => {
                     gates.entry(vps).and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
                 }
-                (Act::Send(network, frame), _) => acts.extend(self.deliver(host, &network, &frame, now)),
-                (Act::AskSip(target), _) => self.ask_by_sip(host, &target, now),
+                (AgentAction::Send(network, frame), _) => acts.extend(self.deliver(host, &network, &frame, now)),
+                (AgentAction::AskSip(target), _) => self.ask_by_sip(host, &target, now),
                 (_, None) => {}
             }
         }
@@ -207,7 +207,7 @@ impl Site {
     }
 
     /// Returns what the agents do next.
-    fn deliver(&mut self, from: HostId, network: &str, frame: &Frame, now: Duration) -> Vec<(HostId, Act)> {
+    fn deliver(&mut self, from: HostId, network: &str, frame: &Frame, now: Duration) -> Vec<(HostId, AgentAction)> {
         let (mut acts, mut answers) = (Vec::new(), Vec::new());
         match frame {
             Frame::Loop => answers.extend((!self.phones.has(from, PathFault::Filtered)).then_some(Frame::Loop)),
@@ -218,11 +218,11 @@ impl Site {
             Frame::WhoHas(..)
             | Frame::WhoServes(..)
             | Frame::Has(..)
-            | Frame::Notice(..)
+            | Frame::NoticeKind(..)
             | Frame::Doubt(_)
             | Frame::Reply { .. } => {
                 let is_for_agents =
-                    matches!(frame, Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. });
+                    matches!(frame, Frame::NoticeKind(..) | Frame::Doubt(_) | Frame::Reply { .. });
                 let reached = self
                     .engines
                     .iter_mut()

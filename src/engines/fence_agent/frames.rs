@@ -10,7 +10,7 @@
 use std::hash::Hasher;
 use std::net::{IpAddr, Ipv4Addr};
 
-use engine_protocol::fencing::agent::{Frame, Notice};
+use engine_protocol::fencing::agent::{Frame, NoticeKind};
 use engine_protocol::fencing::{FenceKey, ProbedNetwork};
 use etherparse::PacketBuilder;
 use log_format::event::Mac;
@@ -24,7 +24,7 @@ const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 /// The first type that IEEE 802 leaves to local use.
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
-const KINDS: [Notice; 5] = [Notice::Beacon, Notice::Ask, Notice::Here, Notice::Claim, Notice::Replaced];
+const KINDS: [NoticeKind; 5] = [NoticeKind::Beacon, NoticeKind::Ask, NoticeKind::Here, NoticeKind::Claim, NoticeKind::Replaced];
 /// The kinds after those. An agent of 0.3.0 ignores them.
 const DOUBT: u8 = 5;
 const REPLY: u8 = 6;
@@ -93,10 +93,10 @@ impl Wire<'_> {
                 entries.chunks(MAX_ENTRIES).map(|some| self.notice((kind, HostId::default()), some)).collect()
             }
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
-            Frame::Notice(Notice::Beacon, host, _) => {
-                vec![self.notice((Notice::Beacon as u8, *host), &[self.beacon()])]
+            Frame::NoticeKind(NoticeKind::Beacon, host, _) => {
+                vec![self.notice((NoticeKind::Beacon as u8, *host), &[self.beacon()])]
             }
-            Frame::Notice(kind, host, servers) => {
+            Frame::NoticeKind(kind, host, servers) => {
                 servers.chunks(MAX_ENTRIES).map(|some| self.notice((*kind as u8, *host), some)).collect()
             }
         }
@@ -171,9 +171,9 @@ impl Wire<'_> {
                     .then_some(Frame::Reply { doubters, reaches_gateway: *kind == REPLY_WITH_GATEWAY })
             }
             _ => match *KINDS.get(usize::from(*kind))? {
-                Notice::Beacon => is_of_network.then(|| Frame::Notice(Notice::Beacon, host, Vec::new())),
-                notice @ (Notice::Ask | Notice::Here | Notice::Claim | Notice::Replaced) => {
-                    Some(Frame::Notice(notice, host, servers))
+                NoticeKind::Beacon => is_of_network.then(|| Frame::NoticeKind(NoticeKind::Beacon, host, Vec::new())),
+                notice @ (NoticeKind::Ask | NoticeKind::Here | NoticeKind::Claim | NoticeKind::Replaced) => {
+                    Some(Frame::NoticeKind(notice, host, servers))
                 }
             },
         }
@@ -209,8 +209,8 @@ mod tests {
     }
 
     fn claim(servers: u8) -> Frame {
-        Frame::Notice(
-            Notice::Claim,
+        Frame::NoticeKind(
+            NoticeKind::Claim,
             HostId::new(1),
             (0..servers).map(|id| (VpsId::new([id; 16]), Epoch::new(7))).collect(),
         )
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn a_notice_counts_only_with_the_clusters_key_and_a_beacon_only_in_its_network() {
         let (lan, other) = (network("lan"), network("other"));
-        let beacon = Frame::Notice(Notice::Beacon, HostId::new(2), vec![]);
+        let beacon = Frame::NoticeKind(NoticeKind::Beacon, HostId::new(2), vec![]);
         let heard =
             |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|own| own.0);
         let doubt = Frame::Doubt(HostId::new(2));

@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::fencing::agent::{Act, Agent, Frame, Held};
+use engine_protocol::fencing::agent::{AgentAction, Agent, Frame, LocalServer};
 use engine_protocol::fencing::{Findings, Orders, ProbedNetwork};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, VpsId};
@@ -30,7 +30,7 @@ pub(super) struct State {
     ports: BTreeMap<u32, Port>,
     /// One port of each fenced server that runs.
     servers: BTreeMap<VpsId, u32>,
-    held: Vec<Held>,
+    held: Vec<LocalServer>,
     questions: Questions,
     next_look: Duration,
     next_tick: Duration,
@@ -180,12 +180,12 @@ impl State {
         let held = |port: &u32| {
             let own = self.classifier.as_ref()?.fenced_port(*port)?;
             let network = names.get(&own.network)?.to_string();
-            Some(Held { vps: own.vps, network, address: own.address, gate: own.gate })
+            Some(LocalServer { vps: own.vps, network, address: own.address, gate: own.gate })
         };
         self.held = self.servers.values().filter_map(held).collect();
     }
 
-    fn read(&mut self, number: u32, now: Duration, acts: &mut Vec<Act>) {
+    fn read(&mut self, number: u32, now: Duration, acts: &mut Vec<AgentAction>) {
         let Some(port) = self.ports.get_mut(&number) else { return };
         let key = self.orders.key;
         for (frame, source) in port.receive(key, &self.frames) {
@@ -201,20 +201,20 @@ impl State {
         }
     }
 
-    fn carry_out(&mut self, act: Act, now: Duration) {
+    fn carry_out(&mut self, act: AgentAction, now: Duration) {
         match act {
-            Act::Send(name, frame) => {
+            AgentAction::Send(name, frame) => {
                 if let Some(port) = self.ports.values_mut().find(|port| port.network.name == name) {
                     port.send(self.orders.key, &frame);
                 }
             }
-            Act::AskSip(target) => {
+            AgentAction::AskSip(target) => {
                 if let Some(network) = self.orders.networks.iter().find(|own| own.name == target.network) {
                     let _counts_as_silence = self.questions.ask(&target, network.guest, now);
                 }
             }
-            Act::Renew(vps, at) => drop(self.keep(vps, Some(at), Epoch::default())),
-            Act::Confirm(vps, epoch) => drop(self.keep(vps, None, epoch)),
+            AgentAction::Renew(vps, at) => drop(self.keep(vps, Some(at), Epoch::default())),
+            AgentAction::Confirm(vps, epoch) => drop(self.keep(vps, None, epoch)),
         }
     }
 

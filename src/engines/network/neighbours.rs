@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::AddressProbe;
-use engine_protocol::fencing::budget::{Budget, SERVICE_SHARE};
+use engine_protocol::fencing::budget::{ArpBudget, SERVICE_SHARE};
 use etherparse::{Icmpv6Type, PacketBuilder};
 use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture, Direction};
@@ -42,7 +42,7 @@ const BUFFER_BYTES: i32 = 256 << 10;
 const MAX_FRAMES: usize = 4_096;
 
 /// The engine service's share of the host's budget for ARP.
-static BUDGET: Mutex<Budget> = Mutex::new(Budget::new());
+static BUDGET: Mutex<ArpBudget> = Mutex::new(ArpBudget::new());
 /// The results of the latest probes. It is locked during a probe, so that those of servers which
 /// are added at the same time ask for no address twice.
 static RESULTS: Mutex<BTreeMap<Asked, Outcome>> = Mutex::new(BTreeMap::new());

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use engine_protocol::fencing::{Duty, Findings, Orders};
+use engine_protocol::fencing::{WatchMode, Findings, Orders};
 use log_format::event::{BridgeFilter, Problem};
 
 use super::Service;
@@ -101,7 +101,7 @@ impl Service {
             thread::sleep(LOOK_INTERVAL);
             let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
             // Only a host that follows the log knows whether a takeover is still at work.
-            orders.watched.retain(|own| own.duty == Duty::Replace);
+            orders.watched.retain(|own| own.mode == WatchMode::Replace);
             if at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()
                 && let Err(problem) = self.instruct(orders.clone())

@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::{BridgeFilter, GuestPath, Mac};
 use log_format::ids::HostId;
 
-use super::{Act, Frame, Notice};
+use super::{AgentAction, Frame, NoticeKind};
 use crate::fencing::ProbedNetwork;
 
 /// How often the gateway is asked, and the other hosts get a beacon.
@@ -71,7 +71,7 @@ struct Peer {
 }
 
 #[derive(Debug, Clone, Default)]
-struct Signs {
+struct ConnectivitySigns {
     /// When a packet from the gateway last arrived for an address of the network.
     traffic_at: Option<Duration>,
     /// When another host last sent a beacon.
@@ -98,7 +98,7 @@ pub(super) struct Probe {
     peers: BTreeMap<HostId, Peer>,
     /// The hosts whose doubts have come since the last beacon. Only hosts can sign one.
     doubters: BTreeSet<HostId>,
-    signs: Signs,
+    signs: ConnectivitySigns,
 }
 
 fn is_recent(at: Option<Duration>, now: Duration) -> bool {
@@ -119,7 +119,7 @@ impl Probe {
             passes_since: None,
             peers: BTreeMap::new(),
             doubters: BTreeSet::new(),
-            signs: Signs::default(),
+            signs: ConnectivitySigns::default(),
         }
     }
 
@@ -141,7 +141,7 @@ impl Probe {
     }
 
     /// Sends what is due, except the questions for the gateway, which need the budget.
-    pub(super) fn tick(&mut self, host: HostId, now: Duration, acts: &mut Vec<Act>) {
+    pub(super) fn tick(&mut self, host: HostId, now: Duration, acts: &mut Vec<AgentAction>) {
         if std::mem::replace(&mut self.last_tick, now) + FROZEN_AFTER <= now {
             self.awake_since = now;
         }
@@ -149,7 +149,7 @@ impl Probe {
             self.next_beacon = now + PROBE_INTERVAL;
             self.unlooped = self.unlooped.saturating_add(1);
             let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
-            acts.extend(frames.map(|frame| Act::Send(self.network.name.clone(), frame)));
+            acts.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
         // A host that has lost the network itself hears nobody, and that is not their fault.
         if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
@@ -163,7 +163,7 @@ impl Probe {
         if self.network.is_unshared {
             return Vec::new();
         }
-        let mut frames = vec![Frame::Notice(Notice::Beacon, host, Vec::new())];
+        let mut frames = vec![Frame::NoticeKind(NoticeKind::Beacon, host, Vec::new())];
         if self.is_in_doubt(now) {
             frames.push(Frame::Doubt(host));
         }
@@ -179,7 +179,7 @@ impl Probe {
         self.gateway.open_questions.is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
     }
 
-    pub(super) fn ask_gateway(&mut self, now: Duration) -> Act {
+    pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
         let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
         gateway.steady_since.take_if(|_| 0 < missed);
@@ -188,7 +188,7 @@ impl Probe {
         // A gateway that answers is asked alone, which spares the guests a broadcast. After a miss
         // both ways take turns: its MAC address may have changed, or a switch may drop broadcasts.
         let known = gateway.answer.filter(|_| missed.is_multiple_of(2)).map(|(_, mac)| mac);
-        Act::Send(self.network.name.clone(), Frame::WhoHas(self.network.gateway, known))
+        AgentAction::Send(self.network.name.clone(), Frame::WhoHas(self.network.gateway, known))
     }
 
     /// Returns when the question was asked; `None`: no question is open.
@@ -244,7 +244,7 @@ impl Probe {
             return self.network.is_unshared;
         }
         let Some(silent_since) = self.silent_since(now) else { return self.network.is_unshared };
-        let Signs { traffic_at, beacon_at, reply_at, reached_by_peer_at } = self.signs;
+        let ConnectivitySigns { traffic_at, beacon_at, reply_at, reached_by_peer_at } = self.signs;
         // A host without servers can expect no traffic, so another host's word is enough for it.
         let proven_at = traffic_at.max(reached_by_peer_at.filter(|_| self.network.is_unused));
         let is_only_quiet = now < silent_since.max(proven_at.unwrap_or_default()) + TRAFFIC_PAUSE;

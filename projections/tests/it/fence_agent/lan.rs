@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use engine_protocol::fencing::budget::{AGENT_SHARE, Budget};
+use engine_protocol::fencing::budget::{AGENT_SHARE, ArpBudget};
 use engine_protocol::fencing::{Findings, SipTarget};
 
 use super::*;
@@ -13,9 +13,9 @@ const OWN: HostId = HostId::new(2);
 
 struct Lan {
     agent: Agent,
-    held: Vec<Held>,
+    held: Vec<LocalServer>,
     now: Duration,
-    sent: Vec<(Duration, Act)>,
+    sent: Vec<(Duration, AgentAction)>,
 }
 
 impl Lan {
@@ -27,7 +27,7 @@ impl Lan {
     }
 
     /// `answer` gives the frames that follow an act. The bridge loops every packet.
-    fn pass(&mut self, seconds: u32, answer: impl Fn(&Act) -> Option<Frame>) {
+    fn pass(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
         for _ in 0..10 * seconds {
             self.now += STEP;
             let mut acts = Vec::new();
@@ -35,20 +35,20 @@ impl Lan {
             while let Some(act) = acts.pop() {
                 let heard = answer(&act);
                 match &act {
-                    Act::Send(name, frame) => {
+                    AgentAction::Send(name, frame) => {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
                         if let Some(frame) = heard.or(looped) {
                             self.agent.hear((name, &frame), &self.held, self.now, &mut acts);
                         }
                     }
-                    Act::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.vps, self.now),
-                    Act::Renew(vps, at) => {
+                    AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.vps, self.now),
+                    AgentAction::Renew(vps, at) => {
                         self.held
                             .iter_mut()
                             .filter(|own| own.vps == *vps)
                             .for_each(|own| own.gate.renewed_at = *at);
                     }
-                    Act::AskSip(_) | Act::Confirm(..) => {}
+                    AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
                 }
                 self.sent.push((self.now, act));
             }
@@ -69,8 +69,8 @@ impl Lan {
     }
 
     fn questions_in_busiest_second(&self) -> usize {
-        let is_question = |(_, act): &&(Duration, Act)| {
-            matches!(act, Act::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..)))
+        let is_question = |(_, act): &&(Duration, AgentAction)| {
+            matches!(act, AgentAction::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..)))
         };
         let times = Vec::from_iter(self.sent.iter().filter(is_question).map(|(at, _)| *at));
         let second_from = |from: &Duration| *from..*from + Duration::from_secs(1);
@@ -82,23 +82,23 @@ impl Lan {
     }
 }
 
-fn router(act: &Act) -> Option<Frame> {
-    matches!(act, Act::Send(_, Frame::WhoHas(asked, _)) if *asked == address(1))
+fn router(act: &AgentAction) -> Option<Frame> {
+    matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(1))
         .then_some(Frame::Has(address(1), ROUTER))
 }
 
 /// The router, and the kernel of the server that `orders` names.
-fn kernel(act: &Act) -> Option<Frame> {
-    let is_asked = matches!(act, Act::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
+fn kernel(act: &AgentAction) -> Option<Frame> {
+    let is_asked = matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
     is_asked.then_some(Frame::Has(address(9), CARD)).or_else(|| router(act))
 }
 
 /// Orders to claim so many servers of one host, which are spread over so many networks.
 fn crowd(servers: u8, networks: u8) -> Orders {
-    let one = orders(2, Some(Duty::ClaimIfSilent));
+    let one = orders(2, Some(WatchMode::ClaimIfSilent));
     let name = |number: u8| format!("lan{}", number % networks);
     let network = |number| ProbedNetwork { name: name(number), ..one.networks[0].clone() };
-    let server = |number| Watched {
+    let server = |number| WatchedServer {
         vps: VpsId::new([number; 16]),
         network: name(number),
         address: address(9 + number),
@@ -113,7 +113,7 @@ fn crowd(servers: u8, networks: u8) -> Orders {
 
 #[test]
 fn a_budget_delays_only_the_frames_beyond_its_limit() {
-    let mut budget = Budget::new();
+    let mut budget = ArpBudget::new();
     let turns =
         [0, 0, 300, 300, 300, 5_000].map(|millis| budget.book(2, Duration::from_millis(millis)).as_millis());
     assert_eq!(turns, [0, 0, 1_000, 1_000, 2_000, 5_000]);
@@ -137,11 +137,11 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
 #[test]
 fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
     let mut lan = Lan::new(&crowd(40, 1));
-    let all_but_one = |act: &Act| match act {
-        Act::Send(_, Frame::WhoHas(asked, Some(CARD))) if *asked != address(40) => {
+    let all_but_one = |act: &AgentAction| match act {
+        AgentAction::Send(_, Frame::WhoHas(asked, Some(CARD))) if *asked != address(40) => {
             Some(Frame::Has(*asked, CARD))
         }
-        Act::Send(..) | Act::Renew(..) | Act::Confirm(..) | Act::AskSip(_) => router(act),
+        AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => router(act),
     };
     lan.pass(5, all_but_one);
     assert!(!lan.answers().contains(&Some(false)));
@@ -153,8 +153,8 @@ fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
 fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() {
     let orders = crowd(12, 12);
     let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
-    let gate = Gate { renewed_at: STEP, ..Gate::default() };
-    let held = |own: Watched| Held { vps: own.vps, network: own.network, address: own.address, gate };
+    let gate = LeaseGate { renewed_at: STEP, ..LeaseGate::default() };
+    let held = |own: WatchedServer| LocalServer { vps: own.vps, network: own.network, address: own.address, gate };
     lan.held = orders.watched.into_iter().map(held).collect();
     lan.pass(25, router);
     for _ in 0..20 {
@@ -175,16 +175,16 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
         lan
     };
     let peer = |reaches_gateway| {
-        move |act: &Act| {
+        move |act: &AgentAction| {
             let reply = Frame::Reply { doubters: vec![OWN], reaches_gateway };
-            matches!(act, Act::Send(_, Frame::Doubt(OWN))).then_some(reply)
+            matches!(act, AgentAction::Send(_, Frame::Doubt(OWN))).then_some(reply)
         }
     };
     let mut lan = after_answers(false);
     lan.pass(12, |_| None);
     assert!(lan.is_lost());
     for to in [None, Some(ROUTER)] {
-        let question = Act::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
+        let question = AgentAction::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
         assert!(3 < lan.sent.iter().filter(|(_, act)| *act == question).count());
     }
     lan.agent.hear_traffic("lan", lan.now);
@@ -209,7 +209,7 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
     orders.networks[0].is_unshared = true;
     let mut lan = Lan::new(&orders);
     lan.pass(12, router);
-    assert!(lan.sent.iter().all(|(_, act)| matches!(act, Act::Send(_, Frame::Loop))));
+    assert!(lan.sent.iter().all(|(_, act)| matches!(act, AgentAction::Send(_, Frame::Loop))));
     assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
     // Any other frame takes the place of the packet that should come back.
     lan.pass(12, |_| Some(Frame::Doubt(OWN)));
@@ -225,9 +225,9 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
         address: SocketAddr::new(address(number), 5060),
     };
     let mut lan = Lan::new(&Orders { sip_targets: (10..110).map(target).collect(), ..orders(2, None) });
-    let pbx = |act: &Act| matches!(act, Act::AskSip(_)).then_some(Frame::Loop).or_else(|| router(act));
-    let requests = |lan: &Lan| lan.sent.iter().filter(|(_, act)| matches!(act, Act::AskSip(_))).count();
-    let is_asked = |lan: &Lan, number| lan.sent.iter().any(|(_, act)| *act == Act::AskSip(target(number)));
+    let pbx = |act: &AgentAction| matches!(act, AgentAction::AskSip(_)).then_some(Frame::Loop).or_else(|| router(act));
+    let requests = |lan: &Lan| lan.sent.iter().filter(|(_, act)| matches!(act, AgentAction::AskSip(_))).count();
+    let is_asked = |lan: &Lan, number| lan.sent.iter().any(|(_, act)| *act == AgentAction::AskSip(target(number)));
     let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
     lan.pass(3, pbx);
     assert!(8 <= servers(&lan));
@@ -238,13 +238,13 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
 
 #[test]
 fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves() {
-    let pbx = |act: &Act| matches!(act, Act::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
-    let serving_port = |act: &Act| {
-        matches!(act, Act::Send(_, Frame::WhoServes(..)))
+    let pbx = |act: &AgentAction| matches!(act, AgentAction::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
+    let serving_port = |act: &AgentAction| {
+        matches!(act, AgentAction::Send(_, Frame::WhoServes(..)))
             .then_some(Frame::Has(address(9), CARD))
             .or_else(|| kernel(act))
     };
-    type Answer = fn(&Act) -> Option<Frame>;
+    type Answer = fn(&AgentAction) -> Option<Frame>;
     let cases: [(&str, [Answer; 3], bool); 5] = [
         ("hung", [pbx, pbx, kernel], false),
         ("answers", [pbx, pbx, pbx], true),
@@ -255,11 +255,11 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
     for (case, [at_first, later, in_doubt], answers) in cases {
         let address = SocketAddr::new(address(9), 5060);
         let target = SipTarget { vps: PBX, holder: HostId::new(1), network: "lan".to_owned(), address };
-        let orders = |duty| Orders { sip_targets: vec![target.clone()], ..orders(2, duty) };
+        let orders = |mode| Orders { sip_targets: vec![target.clone()], ..orders(2, mode) };
         let mut lan = Lan::new(&orders(None));
         lan.pass(5, at_first);
         lan.pass(310, later);
-        lan.agent.order(&orders(Some(Duty::Ask)), lan.now);
+        lan.agent.order(&orders(Some(WatchMode::Ask)), lan.now);
         lan.pass(30, in_doubt);
         assert_eq!(lan.answers(), [Some(answers)], "{case}");
     }

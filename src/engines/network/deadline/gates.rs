@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
-use engine_protocol::fencing::{FenceKey, FencedServer, Gate};
+use engine_protocol::fencing::{FenceKey, FencedServer, LeaseGate};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, VpsId};
 
@@ -19,7 +19,7 @@ pub(crate) struct FencedPort {
     pub(crate) vps: VpsId,
     pub(crate) network: u64,
     pub(crate) address: IpAddr,
-    pub(crate) gate: Gate,
+    pub(crate) gate: LeaseGate,
 }
 
 /// The number under which the kernel knows the network with this name.
@@ -74,7 +74,7 @@ impl Classifier {
                 Duration::from_nanos(u64::try_from(i128::from(nanos) + self.clock_offset).unwrap_or_default())
             }
         };
-        let gate = Gate {
+        let gate = LeaseGate {
             epoch: Epoch::new(epoch.max(kept_epoch)),
             renewed_at: time(confirmed_at.max(seen_at).max(kept_at)),
             claimed_at: time(claimed_at),

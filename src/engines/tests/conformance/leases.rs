@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    Duty, FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, Watched,
+    WatchMode, FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, WatchedServer,
 };
 use engine_protocol::{
     AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Tenure,
@@ -339,14 +339,14 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
 /// after this one.
 fn watch(host: &Host, claim: Option<u64>) -> Findings {
     let (name, address) = ("lan".to_owned(), ADDRESS.parse().unwrap());
-    let claim = claim.map(|epoch| Watched {
+    let claim = claim.map(|epoch| WatchedServer {
         vps: vps(1),
         holder: HostId::new(2),
         epoch: Epoch::new(epoch),
         network: name.clone(),
         address,
         mac: mac(1),
-        duty: Duty::Claim,
+        mode: WatchMode::Claim,
     });
     let (gateway, guest) = ("10.9.0.254".parse().unwrap(), "10.9.0.1/24".parse().unwrap());
     let network = ProbedNetwork {

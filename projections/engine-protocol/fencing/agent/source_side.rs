@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::ids::{Epoch, VpsId};
 
-use super::{Act, Frame, Gateway, Held, Notice};
+use super::{AgentAction, Frame, Gateway, LocalServer, NoticeKind};
 
 /// A lease opens again after so long in which the gateway has answered every question, no claim
 /// has come, and no other machine has answered for the server's address.
@@ -42,23 +42,23 @@ struct Server {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Holding {
+pub(super) struct SourceSide {
     /// It has one entry for each server that is held.
     servers: BTreeMap<VpsId, Server>,
     last_tick: Duration,
 }
 
-impl Holding {
-    pub(super) fn is_replaced(&self, held: &Held) -> bool {
+impl SourceSide {
+    pub(super) fn is_replaced(&self, held: &LocalServer) -> bool {
         self.servers.get(&held.vps).is_some_and(|server| held.gate.epoch < server.replaced_in)
     }
 
     pub(super) fn tick(
         &mut self,
-        held: &[Held],
+        held: &[LocalServer],
         gateway_of: impl Fn(&str) -> Gateway,
         now: Duration,
-        acts: &mut Vec<Act>,
+        acts: &mut Vec<AgentAction>,
     ) {
         // A pause of the agent is no time in which it has listened.
         let was_paused = std::mem::replace(&mut self.last_tick, now) + 2 * ASK_INTERVAL < now;
@@ -76,7 +76,7 @@ impl Holding {
             });
             server.promised_since.take_if(|_| is_open);
             if server.has_listened(now) && gateway.is_fresh(now) {
-                acts.push(Act::Renew(own.vps, now));
+                acts.push(AgentAction::Renew(own.vps, now));
                 has_opened = true;
             }
             self.servers.insert(own.vps, server);
@@ -88,8 +88,8 @@ impl Holding {
     }
 
     /// The next question for the address of a server that is about to open.
-    pub(super) fn ask(&mut self, held: &[Held], now: Duration) -> Option<Act> {
-        let rank = |own: &Held| {
+    pub(super) fn ask(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
+        let rank = |own: &LocalServer| {
             let server = self.servers.get(&own.vps)?;
             let questions = server.listening?.questions;
             let is_claimed = now < own.gate.claimed_at + ASK_INTERVAL;
@@ -100,11 +100,11 @@ impl Holding {
         let server = self.servers.get_mut(&own.vps)?;
         server.listening.as_mut()?.questions += 1;
         server.asked_at = Some(now);
-        Some(Act::Send(own.network.clone(), Frame::WhoHas(own.address, None)))
+        Some(AgentAction::Send(own.network.clone(), Frame::WhoHas(own.address, None)))
     }
 
     /// Another machine has answered for a server's address.
-    pub(super) fn note_rival(&mut self, held: &Held, now: Duration) {
+    pub(super) fn note_rival(&mut self, held: &LocalServer, now: Duration) {
         if let Some(listening) = self.servers.get_mut(&held.vps).and_then(|server| server.listening.as_mut())
         {
             *listening = Listening { since: now, questions: 0 };
@@ -114,17 +114,17 @@ impl Holding {
     /// Takes a notice about a server, and returns whether to answer that it is here.
     pub(super) fn is_here(
         &mut self,
-        held: &Held,
-        (notice, epoch): (Notice, Epoch),
+        held: &LocalServer,
+        (notice, epoch): (NoticeKind, Epoch),
         (is_reached, now): (bool, Duration),
-        acts: &mut Vec<Act>,
+        acts: &mut Vec<AgentAction>,
     ) -> bool {
         let server = self.servers.entry(held.vps).or_default();
-        if notice == Notice::Replaced {
+        if notice == NoticeKind::Replaced {
             server.replaced_in = server.replaced_in.max(epoch);
-        } else if notice == Notice::Ask && held.gate.epoch < epoch {
+        } else if notice == NoticeKind::Ask && held.gate.epoch < epoch {
             // The claims of a takeover that was cancelled are of no use to somebody who has recorded them.
-            acts.push(Act::Confirm(held.vps, epoch));
+            acts.push(AgentAction::Confirm(held.vps, epoch));
         }
         let is_due = server.answered_at.is_none_or(|at| at + ANSWER_INTERVAL <= now);
         let is_here = is_due

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use log_format::ids::VpsId;
 
-use super::Act;
+use super::AgentAction;
 use crate::fencing::SipTarget;
 
 /// How often a question is repeated, and for how long while the server is not in doubt.
@@ -27,9 +27,9 @@ const FIRST_PAUSES: [Duration; 4] =
 
 /// What a standby knows of a server apart from SIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum ServerStatus {
     /// Its host is heard.
-    Well,
+    Healthy,
     /// Only its kernel answers.
     InDoubt,
     /// Its agent answers for it, or nothing does. A question would add nothing.
@@ -43,9 +43,9 @@ struct Round {
 }
 
 #[derive(Debug, Clone)]
-struct Check {
+struct SipCheck {
     target: SipTarget,
-    standing: Standing,
+    status: ServerStatus,
     /// Whether it has answered, and has missed no round since while its host was well.
     has_answered: bool,
     /// The round that waits for its answer.
@@ -54,13 +54,13 @@ struct Check {
     ended: Option<(Duration, usize)>,
 }
 
-impl Check {
+impl SipCheck {
     fn is_pursued(&self) -> bool {
-        self.standing == Standing::InDoubt && self.has_answered
+        self.status == ServerStatus::InDoubt && self.has_answered
     }
 
     fn is_due(&self, now: Duration) -> bool {
-        if self.round.is_some() || !(self.standing == Standing::Well || self.is_pursued()) {
+        if self.round.is_some() || !(self.status == ServerStatus::Healthy || self.is_pursued()) {
             return false;
         }
         let Some((ended_at, number)) = self.ended else { return true };
@@ -72,7 +72,7 @@ impl Check {
     fn end_round(&mut self, now: Duration) {
         let number = match self.ended {
             None => 0,
-            Some(_) if self.has_answered && self.standing == Standing::Well => 1,
+            Some(_) if self.has_answered && self.status == ServerStatus::Healthy => 1,
             Some((_, number)) => number.saturating_add(1),
         };
         self.round = None;
@@ -82,19 +82,19 @@ impl Check {
 
 /// It has one entry for each order.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Checking {
-    checks: BTreeMap<VpsId, Check>,
+pub(super) struct SipChecks {
+    checks: BTreeMap<VpsId, SipCheck>,
     next_round: Duration,
 }
 
-impl Checking {
+impl SipChecks {
     pub(super) fn order(&mut self, targets: &[SipTarget]) {
         let mut before = std::mem::take(&mut self.checks);
         for target in targets {
             let known = before.remove(&target.vps).filter(|known| known.target == *target);
-            let check = known.unwrap_or_else(|| Check {
+            let check = known.unwrap_or_else(|| SipCheck {
                 target: target.clone(),
-                standing: Standing::Undisturbed,
+                status: ServerStatus::Undisturbed,
                 has_answered: false,
                 round: None,
                 ended: None,
@@ -106,18 +106,18 @@ impl Checking {
     /// Repeats and ends the open rounds.
     pub(super) fn tick(
         &mut self,
-        standing_of: impl Fn(&SipTarget) -> Standing,
+        status_of: impl Fn(&SipTarget) -> ServerStatus,
         now: Duration,
-        acts: &mut Vec<Act>,
+        acts: &mut Vec<AgentAction>,
     ) {
         for check in self.checks.values_mut() {
-            check.standing = standing_of(&check.target);
+            check.status = status_of(&check.target);
             let Some(round) = check.round else { continue };
-            let is_well = check.standing == Standing::Well;
+            let is_well = check.status == ServerStatus::Healthy;
             if check.is_pursued() || (is_well && now < round.began + ROUND_LASTS) {
                 if round.asked_at + REPEAT_INTERVAL <= now {
                     check.round = Some(Round { asked_at: now, ..round });
-                    acts.push(Act::AskSip(check.target.clone()));
+                    acts.push(AgentAction::AskSip(check.target.clone()));
                 }
             } else {
                 check.has_answered &= !is_well;
@@ -127,7 +127,7 @@ impl Checking {
     }
 
     /// Begins a round that is due. The kernel may have to ask for the server's address first.
-    pub(super) fn ask(&mut self, now: Duration) -> Option<Act> {
+    pub(super) fn ask(&mut self, now: Duration) -> Option<AgentAction> {
         if now + BURST < self.next_round {
             return None;
         }
@@ -137,7 +137,7 @@ impl Checking {
         let check = due.max_by_key(|check| (check.is_pursued(), check.ended.is_none() == prefers_new))?;
         check.round = Some(Round { began: now, asked_at: now });
         self.next_round = self.next_round.max(now) + ROUND_INTERVAL;
-        Some(Act::AskSip(check.target.clone()))
+        Some(AgentAction::AskSip(check.target.clone()))
     }
 
     pub(super) fn answered(&mut self, vps: VpsId, now: Duration) -> Option<&SipTarget> {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use log_format::ids::{Epoch, HostId, VpsId};
 
-use super::{Act, Frame, Gateway, Notice, Standing};
-use crate::fencing::{Duty, WatchStatus, SipTarget, Watched};
+use super::{AgentAction, Frame, Gateway, NoticeKind, ServerStatus};
+use crate::fencing::{WatchMode, WatchStatus, SipTarget, WatchedServer};
 
 /// The time between two claims. One frame of a call renews a lease, so claims must be dense.
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
@@ -31,7 +31,7 @@ const MISSES: usize = 3;
 
 /// Who has answered for a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Voice {
+pub(super) enum AnsweredBy {
     /// The fence agent of its host.
     Agent,
     /// Its kernel, or its PBX.
@@ -60,11 +60,11 @@ impl Holder {
 
 #[derive(Debug, Clone)]
 struct Server {
-    order: Watched,
+    order: WatchedServer,
     /// Since when it has been asked in vain, while the gateway answered.
     unanswered_since: Duration,
     /// When it last answered, and how.
-    answer: Option<(Duration, Voice)>,
+    answer: Option<(Duration, AnsweredBy)>,
     /// From when on it is asked itself.
     arp_from: Duration,
     asked_at: Option<Duration>,
@@ -79,7 +79,7 @@ struct Server {
 }
 
 impl Server {
-    fn new(order: &Watched, now: Duration) -> Self {
+    fn new(order: &WatchedServer, now: Duration) -> Self {
         Self {
             order: order.clone(),
             unanswered_since: now,
@@ -99,7 +99,7 @@ impl Server {
     }
 
     fn has_answered_itself(&self) -> bool {
-        self.answer.is_some_and(|(_, voice)| voice == Voice::Server)
+        self.answer.is_some_and(|(_, voice)| voice == AnsweredBy::Server)
     }
 
     fn is_silent(&self, now: Duration) -> bool {
@@ -119,17 +119,17 @@ impl Server {
         }
         self.claims.is_some_and(|(since, last)| {
             since + CLAIMS_LAST <= last
-                && (self.order.duty != Duty::ClaimIfSilent || self.unanswered_since + SILENCE_LASTS <= last)
+                && (self.order.mode != WatchMode::ClaimIfSilent || self.unanswered_since + SILENCE_LASTS <= last)
         })
     }
 
     /// The claim that it needs now.
-    fn claim(&mut self, now: Duration) -> Option<Notice> {
-        let notice = match self.order.duty {
-            Duty::Ask => None,
-            Duty::ClaimIfSilent => self.is_silent(now).then_some(Notice::Claim),
-            Duty::Claim => Some(Notice::Claim),
-            Duty::Replace => Some(Notice::Replaced),
+    fn claim(&mut self, now: Duration) -> Option<NoticeKind> {
+        let notice = match self.order.mode {
+            WatchMode::Ask => None,
+            WatchMode::ClaimIfSilent => self.is_silent(now).then_some(NoticeKind::Claim),
+            WatchMode::Claim => Some(NoticeKind::Claim),
+            WatchMode::Replace => Some(NoticeKind::Replaced),
         };
         let unbroken = self.claims.filter(|(_, last)| now <= *last + LONGEST_PAUSE);
         self.claims = (self.is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |own| own.0), now));
@@ -138,7 +138,7 @@ impl Server {
 
     fn is_arp_due(&self, now: Duration) -> bool {
         let interval = if now < self.unanswered_since + SELDOM.1 { ARP_INTERVAL } else { SELDOM.0 };
-        self.order.duty != Duty::Replace
+        self.order.mode != WatchMode::Replace
             && self.is_reached
             && self.arp_from <= now
             && self.asked_at.is_none_or(|at| at + interval <= now)
@@ -147,15 +147,15 @@ impl Server {
 
 /// It has one entry for each order.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Watching {
+pub(super) struct StandbySide {
     servers: BTreeMap<(VpsId, HostId), Server>,
     last_tick: Duration,
     next_ask: Duration,
     next_claim: Duration,
 }
 
-impl Watching {
-    pub(super) fn order(&mut self, watched: &[Watched], now: Duration) {
+impl StandbySide {
+    pub(super) fn order(&mut self, watched: &[WatchedServer], now: Duration) {
         let mut before = std::mem::take(&mut self.servers);
         for order in watched {
             let key = (order.vps, order.holder);
@@ -176,16 +176,16 @@ impl Watching {
     /// The networks on which something depends on every answer of the gateway.
     pub(super) fn urgent_networks(&self, now: Duration) -> BTreeSet<&str> {
         let is_urgent =
-            |server: &&Server| server.order.duty != Duty::Replace && now < server.unanswered_since + SELDOM.1;
+            |server: &&Server| server.order.mode != WatchMode::Replace && now < server.unanswered_since + SELDOM.1;
         self.servers.values().filter(is_urgent).map(|server| server.order.network.as_str()).collect()
     }
 
-    pub(super) fn standing_of(&self, target: &SipTarget) -> Standing {
+    pub(super) fn status_of(&self, target: &SipTarget) -> ServerStatus {
         match self.servers.get(&(target.vps, target.holder)) {
-            Some(server) if server.order.duty == Duty::Replace => Standing::Well,
-            Some(server) if server.has_answered_itself() => Standing::InDoubt,
-            Some(_) => Standing::Undisturbed,
-            None => Standing::Well,
+            Some(server) if server.order.mode == WatchMode::Replace => ServerStatus::Healthy,
+            Some(server) if server.has_answered_itself() => ServerStatus::InDoubt,
+            Some(_) => ServerStatus::Undisturbed,
+            None => ServerStatus::Healthy,
         }
     }
 
@@ -204,7 +204,7 @@ impl Watching {
             let holder = holders.entry(server.order.holder).or_default();
             holder.is_alive |= server.has_answered_itself();
             holder.has_answered_lately |= server.has_answered_lately(now);
-            holder.misses += if server.order.duty == Duty::Replace { 0 } else { server.misses };
+            holder.misses += if server.order.mode == WatchMode::Replace { 0 } else { server.misses };
         }
         for server in self.servers.values_mut() {
             server.holder = holders.get(&server.order.holder).copied().unwrap_or_default();
@@ -217,7 +217,7 @@ impl Watching {
 
     /// The next question for a server. A kernel's answer does not count for one whose PBX has
     /// fallen silent, unless its port knows that it serves others.
-    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(VpsId) -> bool, now: Duration) -> Option<Act> {
+    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(VpsId) -> bool, now: Duration) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
             let is_undecided = (1..MISSES).contains(&server.misses);
             (!server.holder.is_undecided(), !is_undecided, server.asked_at)
@@ -225,7 +225,7 @@ impl Watching {
         let server = self.servers.values_mut().filter(|server| server.is_arp_due(now)).min_by_key(rank)?;
         server.asked_at = Some(now);
         server.is_awaited = true;
-        let Watched { vps, address, mac, .. } = server.order;
+        let WatchedServer { vps, address, mac, .. } = server.order;
         #[cfg(bug = "served_phones_ignored")]
         if log_format::planted::is_on("served_phones_ignored") && has_fallen_silent(vps) {
             return None;
@@ -234,7 +234,7 @@ impl Watching {
             true => Frame::WhoServes(address, mac),
             false => Frame::WhoHas(address, Some(mac)),
         };
-        Some(Act::Send(server.order.network.clone(), frame))
+        Some(AgentAction::Send(server.order.network.clone(), frame))
     }
 
     /// Returns whether dense claims are under way.
@@ -242,22 +242,22 @@ impl Watching {
         &mut self,
         gateway_of: impl Fn(&str) -> Gateway,
         now: Duration,
-        acts: &mut Vec<Act>,
+        acts: &mut Vec<AgentAction>,
     ) -> bool {
         self.count_misses(gateway_of, now);
         let (asks, claims) = (self.next_ask <= now, self.next_claim <= now);
         self.next_ask = if asks { now + ASK_INTERVAL } else { self.next_ask };
         self.next_claim = if claims { now + CLAIM_INTERVAL } else { self.next_claim };
-        let mut notices: BTreeMap<(String, Notice, HostId), Vec<(VpsId, Epoch)>> = BTreeMap::new();
+        let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(VpsId, Epoch)>> = BTreeMap::new();
         let mut is_dense = false;
         for server in self.servers.values_mut() {
-            let Watched { vps, holder, epoch, duty, .. } = server.order;
+            let WatchedServer { vps, holder, epoch, mode, .. } = server.order;
             let claim = server.claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
             is_dense |= is_counting;
             let notice = match claim {
                 Some(notice) if asks || (claims && is_counting) => (notice, epoch.next()),
-                None if asks && duty != Duty::Replace => (Notice::Ask, epoch),
+                None if asks && mode != WatchMode::Replace => (NoticeKind::Ask, epoch),
                 Some(_) | None => continue,
             };
             notices
@@ -266,22 +266,22 @@ impl Watching {
                 .push((vps, notice.1));
         }
         let frame =
-            |((network, notice, host), servers)| Act::Send(network, Frame::Notice(notice, host, servers));
+            |((network, notice, host), servers)| AgentAction::Send(network, Frame::NoticeKind(notice, host, servers));
         acts.extend(notices.into_iter().map(frame));
         is_dense
     }
 
     /// The servers with such an order have answered.
-    pub(super) fn answered(&mut self, is_meant: impl Fn(&Watched) -> bool, voice: Voice, now: Duration) {
+    pub(super) fn answered(&mut self, is_meant: impl Fn(&WatchedServer) -> bool, voice: AnsweredBy, now: Duration) {
         // The successor answers for the address of a server that was replaced.
-        let asked = self.servers.values_mut().filter(|server| server.order.duty != Duty::Replace);
+        let asked = self.servers.values_mut().filter(|server| server.order.mode != WatchMode::Replace);
         for server in asked.filter(|server| is_meant(&server.order)) {
             server.count_silence_from(now);
             server.answer = Some((now, voice));
-            if voice == Voice::Agent {
+            if voice == AnsweredBy::Agent {
                 server.arp_from = now + AGENT_ANSWERS_WITHIN;
             }
-            server.claims.take_if(|_| server.order.duty == Duty::ClaimIfSilent);
+            server.claims.take_if(|_| server.order.mode == WatchMode::ClaimIfSilent);
         }
     }
 
@@ -299,6 +299,6 @@ impl Watching {
                 is_fenced: is_ticking && server.is_fenced(),
             }
         };
-        self.servers.values().filter(|server| server.order.duty != Duty::Replace).map(watch_status).collect()
+        self.servers.values().filter(|server| server.order.mode != WatchMode::Replace).map(watch_status).collect()
     }
 }
