@@ -117,9 +117,9 @@ impl CardNames {
     pub(crate) fn write(&self, folder: &Path) -> Result<(), Problem> {
         let path = folder.join(RECORD_FILE);
         if self.0.is_empty() {
-            return records::remove(&path).doing("remove a file of the last run");
+            return records::remove(&path).failed_to("remove a file of the last run");
         }
-        records::provide(&path, &serde_json::to_vec(self).doing("describe the container's interfaces")?)
+        records::provide(&path, &serde_json::to_vec(self).failed_to("describe the container's interfaces")?)
     }
 
     pub(crate) fn name_of(&self, number: u8) -> String {

@@ -78,7 +78,7 @@ impl ProgramFile {
     }
 
     pub(crate) fn own() -> Result<Self, Problem> {
-        fs::metadata("/proc/self/exe").map(|file| Self::of(&file)).doing("find this program")
+        fs::metadata("/proc/self/exe").map(|file| Self::of(&file)).failed_to("find this program")
     }
 }
 
@@ -123,11 +123,11 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     crate::cgroups::precede_servers("palisade.fence-agent");
     let socket = directory.join(SOCKET);
     let listener = records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
-    let listener = listener.doing("open the fence agent's socket")?;
-    let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).doing("wait for frames")?);
+    let listener = listener.failed_to("open the fence agent's socket")?;
+    let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
     let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
     let (shared, own) = (Arc::clone(&state), Arc::clone(&state));
-    let upkeep = thread::Builder::new().spawn(move || keep_up(&own, &probes)).doing("start a thread")?;
+    let upkeep = thread::Builder::new().spawn(move || keep_up(&own, &probes)).failed_to("start a thread")?;
     let waker = upkeep.thread().clone();
     let take_orders = move || {
         for stream in listener.incoming().flatten() {
@@ -135,7 +135,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
                 answer(&stream, &shared, program).map(|has_news| has_news.then(|| waker.unpark()));
         }
     };
-    thread::Builder::new().spawn(take_orders).doing("start a thread")?;
+    thread::Builder::new().spawn(take_orders).failed_to("start a thread")?;
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
     while !upkeep.is_finished() {
         let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());

@@ -19,13 +19,13 @@ use crate::context::CallContext;
 const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
 /// Turns an IO error into a problem. An error that only wraps a problem is unwrapped.
-pub(crate) fn failed(doing: impl Display) -> impl FnOnce(io::Error) -> Problem {
+pub(crate) fn failed(operation: impl Display) -> impl FnOnce(io::Error) -> Problem {
     move |error| match error.downcast::<Problem>() {
         Ok(problem) => problem,
         Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
-            Problem::new(ProblemCode::NoSpace, format!("cannot {doing}: {error}"))
+            Problem::new(ProblemCode::NoSpace, format!("cannot {operation}: {error}"))
         }
-        Err(error) => Problem::new(ProblemCode::EngineFailed, format!("cannot {doing}: {error}")),
+        Err(error) => Problem::new(ProblemCode::EngineFailed, format!("cannot {operation}: {error}")),
     }
 }
 

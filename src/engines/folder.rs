@@ -35,21 +35,21 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
         return Err(missing("the engine service needs root; run it with `sudo`"));
     }
     let make = format!("make {}", directory.display());
-    let absolute = std::path::absolute(directory).doing(&make)?;
+    let absolute = std::path::absolute(directory).failed_to(&make)?;
     absolute.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
-    DirBuilder::new().recursive(true).mode(0o711).create(&absolute).doing(&make)?;
-    let real = fs::canonicalize(&absolute).doing(&make)?;
+    DirBuilder::new().recursive(true).mode(0o711).create(&absolute).failed_to(&make)?;
+    let real = fs::canonicalize(&absolute).failed_to(&make)?;
     real.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
     for path in [&absolute, &real] {
-        let found = fs::symlink_metadata(path).doing(&make)?;
+        let found = fs::symlink_metadata(path).failed_to(&make)?;
         if found.uid() != 0 || (found.is_dir() && found.mode() & 0o002 != 0) {
             let path = quoted(path.display());
             return Err(invalid(format!("the engine service's folder {path} must belong to root alone")));
         }
     }
-    fs::set_permissions(&real, Permissions::from_mode(0o711)).doing(&make)?;
+    fs::set_permissions(&real, Permissions::from_mode(0o711)).failed_to(&make)?;
     for name in [SERVERS, FENCES, CACHE, HOOKS] {
-        DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).doing(&make)?;
+        DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).failed_to(&make)?;
     }
     Ok(real)
 }
@@ -77,7 +77,7 @@ pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
 /// Ends the process that holds a lock, which may take so long before it is killed.
 pub(crate) fn take_lock(path: &Path, patience: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
-    let lock = File::create(path).doing("open the service's lock")?;
+    let lock = File::create(path).failed_to("open the service's lock")?;
     let start = Instant::now();
     let is_ours = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
@@ -102,5 +102,5 @@ pub(crate) fn listen(directory: &Path, user: User) -> Result<UnixListener, Probl
         std::os::unix::fs::chown(&draft, Some(user.uid), None)?;
         fs::rename(draft, path).map(|()| listener)
     };
-    steps().doing("open the socket")
+    steps().failed_to("open the socket")
 }

@@ -40,15 +40,15 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
     add_variables(draft, &source.setup.environment)?;
     if !source.setup.ssh_keys.is_empty() {
         identity::authorize(&ConfigFiles::open(draft)?, &source.setup.ssh_keys)
-            .doing("write root's authorized_keys")?;
+            .failed_to("write root's authorized_keys")?;
     }
     if !is_new && !source.setup.is_clone {
         return if source.setup.has_new_owner { withhold_keys(draft) } else { Ok(()) };
     }
     let mut managed = ManagedFiles::open(draft)?;
     own_keys::withhold_tls_keys(&managed.files)?;
-    identity::renew(&managed.files).doing("give the server its own machine id")?;
-    host_keys::renew(&managed.files).doing("give the server its own SSH host keys")?;
+    identity::renew(&managed.files).failed_to("give the server its own machine id")?;
+    host_keys::renew(&managed.files).failed_to("give the server its own SSH host keys")?;
     managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);
     if is_new {
         if matches!(source.contents, Contents::Image(_) | Contents::Added(_)) {
@@ -66,10 +66,10 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
     if let Err(error) = fitting::fit_image(files) {
         tracing::warn!(%error, "a new server keeps files that do not suit a container");
     }
-    hosts::remove_added_lines(files).doing("write /etc/hosts")?;
+    hosts::remove_added_lines(files).failed_to("write /etc/hosts")?;
     let before = Launch::read(draft)?;
     let mut launch = before.clone();
-    first_boot::prepare(files, &mut launch).doing("prepare the first-boot script")?;
+    first_boot::prepare(files, &mut launch).failed_to("prepare the first-boot script")?;
     if launch.command == before.command { Ok(()) } else { records::write(&draft.join(launch::FILE), &launch) }
 }
 
@@ -91,12 +91,12 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &CardNames) {
         warn(managed.provide(HOST_NAME_FILE, &Entry::text(format!("{}\n", definition.name))).map(drop));
         warn(hosts::update(&mut managed, definition));
         warn(name_servers::update(&mut managed, &definition.name_servers));
-        warn(network::update_forwards(&managed.files, definition).doing("write the forwards"));
+        warn(network::update_forwards(&managed.files, definition).failed_to("write the forwards"));
         warn(
             network::update_ifupdown_hook(&managed.files, definition, names)
-                .doing("write a hook for ifupdown"),
+                .failed_to("write a hook for ifupdown"),
         );
-        warn(real_time::set_aside(&managed.files).map(drop).doing("set real-time scheduling aside"));
+        warn(real_time::set_aside(&managed.files).map(drop).failed_to("set real-time scheduling aside"));
         if let Some(zone) = time_zone::of_options(&definition.options) {
             warn(time_zone::update(&mut managed, zone));
         }

@@ -138,14 +138,14 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
 pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     close_volume(draft)?;
     let (launch, root) = (Launch::read(volume)?, Root::create(&draft.join(ROOTFS))?);
-    let top = folder::open(&volume.join(ROOTFS)).doing("open the server's root folder")?;
+    let top = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
     forms::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
     finish_volume(draft, &root, &forms::launch_as_image(launch, &root)?)
 }
 
 /// The bytes of all files of the container in this volume.
 pub(crate) fn measure(volume: &Path, context: &CallContext) -> Result<u64, Problem> {
-    folder::measure(&folder::open(&volume.join(ROOTFS)).doing("open the image")?, context)
+    folder::measure(&folder::open(&volume.join(ROOTFS)).failed_to("open the image")?, context)
 }
 
 const fn is_image(contents: &Contents) -> bool {
@@ -154,14 +154,14 @@ const fn is_image(contents: &Contents) -> bool {
 
 /// Closes the volume to the host's users, who must not reach its set-user-id programs.
 fn close_volume(draft: &Path) -> Result<(), Problem> {
-    std::os::unix::fs::chown(draft, Some(0), Some(0)).doing("close the volume")?;
-    fs::set_permissions(draft, Permissions::from_mode(0o700)).doing("close the volume")
+    std::os::unix::fs::chown(draft, Some(0), Some(0)).failed_to("close the volume")?;
+    fs::set_permissions(draft, Permissions::from_mode(0o700)).failed_to("close the volume")
 }
 
 fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
     launch.check()?;
     for folder in ["dev", "proc", "sys"].into_iter().chain(launch.directory.as_deref()) {
-        root.folder(Path::new(folder)).doing(format_args!("make the folder {folder} in the image"))?;
+        root.folder(Path::new(folder)).failed_to(format_args!("make the folder {folder} in the image"))?;
     }
     records::write(&draft.join(launch::FILE), launch)
 }

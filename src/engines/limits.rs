@@ -52,6 +52,6 @@ impl Limits {
     }
 
     pub(crate) fn write(&self, place: &InstanceDir) -> Result<(), Problem> {
-        records::provide(&place.folder.join(FILE), &serde_json::to_vec(self).doing("describe the limits")?)
+        records::provide(&place.folder.join(FILE), &serde_json::to_vec(self).failed_to("describe the limits")?)
     }
 }

@@ -99,7 +99,7 @@ impl VpsEngine for Lxc {
                     &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place), port_lines]
                         .concat(),
                 );
-        let json = serde_json::to_string(&launch).doing("describe the container's first process")?;
+        let json = serde_json::to_string(&launch).failed_to("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
             ("config", config),
@@ -107,7 +107,7 @@ impl VpsEngine for Lxc {
         ] {
             records::provide(&place.folder.join(file), text.as_bytes())?;
         }
-        records::remove(&place.folder.join(live::FILE)).doing("remove a file of the last run")?;
+        records::remove(&place.folder.join(live::FILE)).failed_to("remove a file of the last run")?;
         console::mark_start(&place.folder);
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
@@ -160,7 +160,7 @@ impl VpsEngine for Lxc {
         }
         // Flush before the freeze: writing cached data takes most of a snapshot's time.
         if let Some(volume) = volume {
-            File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).doing("flush the pool")?;
+            File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).failed_to("flush the pool")?;
         }
         // A call may have begun during the flush.
         let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
@@ -274,7 +274,7 @@ impl Guest for Container {
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
-        ports::of_namespace(links, &init.network().doing("find the container's network")?)
+        ports::of_namespace(links, &init.network().failed_to("find the container's network")?)
     }
 
     fn has_live_changes(&self, definition: &RunConfig) -> bool {
@@ -338,14 +338,14 @@ impl Guest for Container {
 
     fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
         self.monitor.in_network(|| {
-            let links = netlink::links().doing("list the server's ports")?;
+            let links = netlink::links().failed_to("list the server's ports")?;
             let port = self.ports(&links)?.into_iter().next();
             private_link::open_isolated(
                 &port.ok_or_else(|| failed("the server has no interface"))?.name,
                 card,
             )
         })?;
-        self.monitor.network().map(OwnedFd::from).doing("find the container's network")
+        self.monitor.network().map(OwnedFd::from).failed_to("find the container's network")
     }
 
     fn restore_network(&self) -> Result<(), Problem> {

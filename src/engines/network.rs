@@ -80,7 +80,7 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
 /// The names and MAC addresses of a container's network cards, the primary one first. They are read
 /// over netlink, since the container could fake its own /sys.
 pub(crate) fn cards(names: &CardNames) -> Result<Vec<(String, Mac)>, Problem> {
-    let links = netlink::links().doing("read the card's MAC address")?;
+    let links = netlink::links().failed_to("read the card's MAC address")?;
     let card = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));
     let mut cards: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(card).collect();
     cards.sort_by_key(|(number, _)| *number);

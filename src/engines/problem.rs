@@ -34,11 +34,11 @@ pub(crate) fn quoted(value: impl Display) -> String {
 
 /// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".
 pub(crate) trait IoContext<T> {
-    fn doing(self, what: impl Display) -> Result<T, Problem>;
+    fn failed_to(self, what: impl Display) -> Result<T, Problem>;
 }
 
 impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
-    fn doing(self, what: impl Display) -> Result<T, Problem> {
+    fn failed_to(self, what: impl Display) -> Result<T, Problem> {
         self.map_err(|error| {
             let error = error.into();
             let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);

@@ -168,7 +168,7 @@ impl Process {
         let enter = || -> io::Result<()> {
             Ok(move_into_link_name_space(self.network()?.as_fd(), Some(LinkNameSpaceType::Network))?)
         };
-        let inside = || enter().doing("enter the server's network").and_then(|()| work());
+        let inside = || enter().failed_to("enter the server's network").and_then(|()| work());
         thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 }

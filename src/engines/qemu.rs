@@ -231,13 +231,13 @@ fn ports_among<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
 }
 
 fn make_port(place: &InstanceDir, number: u8, tap: &str, bridge: &str) -> Result<(), Problem> {
-    std::fs::write(place.folder.join("tap"), "").doing("note the machine's card")?;
+    std::fs::write(place.folder.join("tap"), "").failed_to("note the machine's card")?;
     network::ip(&format!("tuntap add dev {tap} mode tap"))?;
     with_port(tap, |links, port| PortFiles(&place.folder).attach(number, links, port, bridge))
 }
 
 fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>) -> Result<(), Problem> {
-    let links = netlink::links().doing("look for the machine's port")?;
+    let links = netlink::links().failed_to("look for the machine's port")?;
     let port = ports::named(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
     work(&links, port)
 }
@@ -490,7 +490,7 @@ impl Guest for Machine {
     fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
         let tap = ports::tap_name(&self.place.name, 0);
         self.process.in_network(|| private_link::open_isolated(&tap, card))?;
-        self.process.network().map(OwnedFd::from).doing("find the machine's network")
+        self.process.network().map(OwnedFd::from).failed_to("find the machine's network")
     }
 
     fn restore_network(&self) -> Result<(), Problem> {

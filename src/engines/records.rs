@@ -28,7 +28,7 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Proble
         open_regular_file(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     match parsed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        other => other.map(Some).doing(format_args!("read {}", path.display())),
+        other => other.map(Some).failed_to(format_args!("read {}", path.display())),
     }
 }
 
@@ -64,7 +64,7 @@ fn has(path: &Path, bytes: &[u8]) -> bool {
 }
 
 fn replace(path: &Path, value: &impl Serialize, commit: Commit) -> Result<(), Problem> {
-    replace_bytes(path, &serde_json::to_vec(value).doing(format_args!("write {}", path.display()))?, commit)
+    replace_bytes(path, &serde_json::to_vec(value).failed_to(format_args!("write {}", path.display()))?, commit)
 }
 
 fn replace_bytes(path: &Path, bytes: &[u8], commit: Commit) -> Result<(), Problem> {
@@ -74,7 +74,7 @@ fn replace_bytes(path: &Path, bytes: &[u8], commit: Commit) -> Result<(), Proble
         remove(&draft)?;
         commit(Draft::at(&draft, path, whole_file::PRIVATE)?, bytes)
     };
-    steps().doing(format_args!("write {}", path.display()))
+    steps().failed_to(format_args!("write {}", path.display()))
 }
 
 /// Opens a regular file, and refuses a link, a device or a pipe in its place.

@@ -77,7 +77,7 @@ impl<'a> Repository<'a> {
                 .recursive(true)
                 .mode(0o700)
                 .create(home.join(name))
-                .doing("make restic's cache")?;
+                .failed_to("make restic's cache")?;
         }
         Ok(Self { locks: Locks::of(&location.shown, &home)?, location, program, home, context })
     }
@@ -121,11 +121,11 @@ fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Re
             )));
         };
         flaw(parent).map_or(Ok(()), |why| Err(refuse(&format!("is in a folder that {why}"))))?;
-        DirBuilder::new().mode(0o700).create(folder).doing(format_args!("make {shown}"))?;
+        DirBuilder::new().mode(0o700).create(folder).failed_to(format_args!("make {shown}"))?;
     }
     flaw(folder).map_or(Ok(()), |why| Err(refuse(why)))?;
     let is_repository = folder.join("config").is_file() && folder.join("keys").is_dir();
-    let mut entries = fs::read_dir(folder).doing(format_args!("read {shown}"))?.flatten();
+    let mut entries = fs::read_dir(folder).failed_to(format_args!("read {shown}"))?.flatten();
     if is_repository || entries.all(|entry| REPOSITORY_ENTRIES.iter().any(|name| entry.file_name() == *name))
     {
         return Ok(());

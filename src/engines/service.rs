@@ -197,7 +197,7 @@ fn allow_open_files() {
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     allow_open_files();
     crate::lxc::user_limits::lift();
-    let pulse = Pulse::start().doing("start a thread")?;
+    let pulse = Pulse::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
     let (places, leases) = (InstanceDirs::new(&directory), Arc::new(Leases::open(&directory)?));
@@ -255,7 +255,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         service.accept(&listener);
     }
     tracing::info!("the engine service is idle, and ends");
-    fs::remove_file(crate::wire::socket(&directory)).doing("remove the socket")
+    fs::remove_file(crate::wire::socket(&directory)).failed_to("remove the socket")
 }
 
 fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
@@ -438,5 +438,5 @@ fn spawn_background(
     work: impl FnOnce(&Arc<Service>) + Send + 'static,
 ) -> Result<(), Problem> {
     let service = Arc::clone(service);
-    thread::Builder::new().spawn(move || work(&service)).map(drop).doing("start a thread")
+    thread::Builder::new().spawn(move || work(&service)).map(drop).failed_to("start a thread")
 }

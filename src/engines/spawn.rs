@@ -41,15 +41,15 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");
     if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
-        records::remove(&log).doing("remove the service's log")?;
+        records::remove(&log).failed_to("remove the service's log")?;
     }
     let output =
-        File::options().append(true).create(true).mode(0o600).open(&log).doing("open the service's log")?;
+        File::options().append(true).create(true).mode(0o600).open(&log).failed_to("open the service's log")?;
     let mut command = Command::new("setsid");
-    command.arg(std::path::absolute(program).doing("find the program")?).current_dir("/");
+    command.arg(std::path::absolute(program).failed_to("find the program")?).current_dir("/");
     command.args(["engines", "--until-idle", "--user", &uid.to_string(), "--directory"]).arg(&directory);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output);
-    let mut child = command.spawn().doing("start the engine service")?;
+    let mut child = command.spawn().failed_to("start the engine service")?;
     let mut has_failed = false;
     let answers = wait_for(START_TIMEOUT, || {
         let status = child.try_wait().ok().flatten();

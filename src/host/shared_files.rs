@@ -70,10 +70,10 @@ pub enum SharedFileError {
     #[error("the disk with {} is nearly full; free some space", .0.display())]
     DiskLow(PathBuf),
     /// A file operation failed.
-    #[error("{doing} {}: {source}", path.display())]
+    #[error("{operation} {}: {source}", path.display())]
     Io {
         /// The operation.
-        doing: &'static str,
+        operation: &'static str,
         /// The file.
         path: PathBuf,
         /// Why.
@@ -186,9 +186,9 @@ impl SharedFiles {
         self.folder.join(hex(&digest.get()))
     }
 
-    fn failed(&self, doing: &'static str, digest: FileDigest) -> impl FnOnce(io::Error) -> SharedFileError {
+    fn failed(&self, operation: &'static str, digest: FileDigest) -> impl FnOnce(io::Error) -> SharedFileError {
         let path = self.path(digest);
-        move |source| SharedFileError::Io { doing, path, source }
+        move |source| SharedFileError::Io { operation, path, source }
     }
 }
 

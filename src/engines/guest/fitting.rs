@@ -55,10 +55,10 @@ pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
     let mut fitting = Fitting { files: &managed.files, changes: Vec::new(), unlisted: 0 };
-    fitting.attempt("interfaces", names::keep).doing(ACTION)?;
-    let found = fitting.fit().doing(ACTION)?;
+    fitting.attempt("interfaces", names::keep).failed_to(ACTION)?;
+    let found = fitting.fit().failed_to(ACTION)?;
     if fitting.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
-        fitting.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).doing(ACTION)?;
+        fitting.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).failed_to(ACTION)?;
         fitting.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
     }
     // Such a link leads to a file that a program wrote from the settings of the cards.
@@ -71,12 +71,12 @@ pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
         let text = lines.chain(search).collect();
         fitting
             .replace(name_servers::FILE, text, "was a link, and now has the name servers of the interfaces")
-            .doing(ACTION)?;
+            .failed_to(ACTION)?;
     } else if lacks_servers {
         fitting.note(name_servers::FILE, "was a link, and gets the name servers of the network");
     }
     let arrival =
-        Arrival { changes: fitting.finish().doing(ACTION)?, address: found.address, ..Arrival::default() };
+        Arrival { changes: fitting.finish().failed_to(ACTION)?, address: found.address, ..Arrival::default() };
     let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
     if lacks_servers && !is_kept {
         managed.allow_replacing(&[name_servers::FILE]);

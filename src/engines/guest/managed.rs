@@ -89,13 +89,13 @@ impl ManagedFiles {
     /// Saves the record, and then writes a file that all users of the container may read.
     pub(super) fn save_and_write(&mut self, path: &str, entry: &Entry) -> Result<(), Problem> {
         self.save()?;
-        self.files.write(path, entry, 0o644).doing(format_args!("write /{path}"))
+        self.files.write(path, entry, 0o644).failed_to(format_args!("write /{path}"))
     }
 
     /// Writes the record if it has changed. It does not wait for the disk.
     pub(super) fn save(&mut self) -> Result<(), Problem> {
         if self.record != self.saved {
-            let json = serde_json::to_vec(&self.record).doing("describe the server's files")?;
+            let json = serde_json::to_vec(&self.record).failed_to("describe the server's files")?;
             records::provide(&self.volume.join(RECORD_FILE), &json)?;
             self.saved.clone_from(&self.record);
         }

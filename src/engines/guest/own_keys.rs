@@ -33,7 +33,7 @@ pub(crate) fn withhold_keys(volume: &Path) -> Result<(), Problem> {
     let files = ConfigFiles::open(volume)?;
     withhold_tls_keys(&files)?;
     if host_keys::are_generated(&files) {
-        host_keys::renew(&files).doing("replace the SSH host keys in the server's copy")?;
+        host_keys::renew(&files).failed_to("replace the SSH host keys in the server's copy")?;
     }
     Ok(())
 }
@@ -44,7 +44,7 @@ pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
         TEMPLATE_FOLDERS.into_iter().try_for_each(|folder| reset_template(files, folder))?;
         replace_issued_key(files)
     };
-    withhold().doing("take the TLS key out of the server's copy")
+    withhold().failed_to("take the TLS key out of the server's copy")
 }
 
 /// Removes a template's self-signed certificate with its key, and its links to the cluster's.

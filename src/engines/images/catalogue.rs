@@ -142,11 +142,11 @@ fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> 
     let tools = program::run(program::command("busybox").arg("--list"), context)?;
     for tool in tools.lines().filter(|tool| *tool != "busybox") {
         let link = Path::new("bin").join(tool);
-        root.link(&link, Access::root(0o777), Path::new("busybox")).doing("link the tools of busybox")?;
+        root.link(&link, Access::root(0o777), Path::new("busybox")).failed_to("link the tools of busybox")?;
     }
     for (folder, mode) in [("etc/services.d", 0o755), ("root", 0o700), ("tmp", 0o1777), ("var/log", 0o755)] {
         let made = root.folder(Path::new(folder)).and_then(|_| root.resolve(Path::new(folder)));
-        made.and_then(|spot| Access::root(mode).apply(&spot.path)).doing(format_args!("make /{folder}"))?;
+        made.and_then(|spot| Access::root(mode).apply(&spot.path)).failed_to(format_args!("make /{folder}"))?;
     }
     root.write_text("etc/passwd", Access::root(0o644), "root:x:0:0:root:/root:/bin/sh\n")?;
     root.write_text("etc/group", Access::root(0o644), "root:x:0:\n")?;

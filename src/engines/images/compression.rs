@@ -60,7 +60,7 @@ pub(super) fn with_decompressed<T>(
         [0x1f, 0x8b, ..] => read(&mut Decoder(flate2::bufread::MultiGzDecoder::new(whole))),
         // `pzstd` begins a file with a frame that decoders skip.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            read(&mut Decoder(zstd::Decoder::with_buffer(whole).doing("start zstd")?))
+            read(&mut Decoder(zstd::Decoder::with_buffer(whole).failed_to("start zstd")?))
         }
         [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => through_xz(whole, user, context, read),
         _ => read(&mut whole),
@@ -94,11 +94,11 @@ fn through_xz<T>(
     if let Some(lack) = first_missing_program(&[("xz", "xz-utils")]) {
         return Err(missing(lack));
     }
-    let (input, mut feed) = io::pipe().doing("start xz")?;
+    let (input, mut feed) = io::pipe().failed_to("start xz")?;
     thread::scope(|scope| {
         // A read error is ignored here: it cuts the input short, and `xz` then reports that.
         let feeding = move || drop(io::copy(&mut source, &mut feed));
-        thread::Builder::new().spawn_scoped(scope, feeding).doing("start a thread")?;
+        thread::Builder::new().spawn_scoped(scope, feeding).failed_to("start a thread")?;
         let mut xz = user.command("xz");
         xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT]).stdin(input);
         let mut early_problem = None;

@@ -42,16 +42,16 @@ pub(crate) struct Import<R> {
 /// Writes the image that is in this volume.
 pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
     let preamble = Preamble { bytes: measure(volume, context)?, launch: Launch::read(volume)? };
-    let rootfs = folder::open(&volume.join(ROOTFS)).doing("open the image")?;
+    let rootfs = folder::open(&volume.join(ROOTFS)).failed_to("open the image")?;
     let begin = || {
         let mut out = BufWriter::with_capacity(MAX_BODY, out);
         out.write_all(&[SIGNATURE, &serde_json::to_vec(&preamble)?, b"\n"].concat())?;
         let mut encoder = zstd::Encoder::new(out, COMPRESSION_LEVEL)?;
         encoder.include_checksum(true).map(|()| Writer(encoder))
     };
-    let mut archive = begin().doing("send the image")?;
+    let mut archive = begin().failed_to("send the image")?;
     folder::pack(&rootfs, &mut archive, context)?;
-    archive.finish().and_then(|encoder| encoder.finish()?.flush()).doing("send the image")
+    archive.finish().and_then(|encoder| encoder.finish()?.flush()).failed_to("send the image")
 }
 
 impl<R: Read> Import<R> {
@@ -78,7 +78,7 @@ impl<R: Read> Import<R> {
     pub(crate) fn unpack(self, draft: &Path, context: &CallContext) -> Result<(), Problem> {
         close_volume(draft)?;
         let root = Root::create(&draft.join(ROOTFS))?;
-        let archive = zstd::Decoder::with_buffer(self.archive).doing("start zstd")?;
+        let archive = zstd::Decoder::with_buffer(self.archive).failed_to("start zstd")?;
         layer::apply(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;
         // Only the catalogue's telephone systems may report SIP messages, never an image.
         finish_volume(draft, &root, &Launch { reports_sip: false, ..self.preamble.launch })

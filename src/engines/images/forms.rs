@@ -60,7 +60,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
     let launch = match &source.place {
         Place::File(file) => unpack_archive(source, file, draft, context)?,
         Place::Folder(top, path) => {
-            match source.reader.run(|| recognise(&records::path_of(top))).doing("examine the image")?? {
+            match source.reader.run(|| recognise(&records::path_of(top))).failed_to("examine the image")?? {
                 Form::RootFileSystem(inner) => {
                     refuse_tag(source)?;
                     let root = Root::create(&draft.join(ROOTFS))?;
@@ -85,7 +85,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
             unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?
         }
     };
-    records::remove(&scratch).doing("remove the image's scratch files")?;
+    records::remove(&scratch).failed_to("remove the image's scratch files")?;
     Ok(launch)
 }
 
@@ -117,7 +117,7 @@ fn unpack_archive(
     let scratch = draft.join(SCRATCH_FOLDER);
     let files = Root::create(&scratch)?;
     let mut room = Room::around(&files)?;
-    let total_bytes = file.metadata().doing("examine the image")?.len();
+    let total_bytes = file.metadata().failed_to("examine the image")?.len();
     let archive = ReportingFile { file, done_bytes: 0, total_bytes, context };
     let unpacker = with_decompressed(archive, source.reader, context, |plain| {
         Unpacker::run(plain, Role::Whole, &files, &mut room, context)
@@ -134,7 +134,7 @@ fn unpack_archive(
     let root = Root::open(&unpacked)?;
     let adapted = unpacker.finish(&root)?;
     let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
-    moved.doing("move the image's files into the volume")?;
+    moved.failed_to("move the image's files into the volume")?;
     guest::list_adapted_files(draft, adapted)?;
     launch.map_or_else(|| prepare_system(&root), |launch| launch_as_image(launch, &root))
 }
@@ -197,7 +197,7 @@ fn copy_folder(
         let system = folder::open(&records::path_of(top).join(inner).join("."));
         folder::pack(&system.map_err(|error| image_problem("read the image", error))?, archive, context)
     };
-    copy_files(root, context, |archive| source.reader.run(|| pack(archive)).doing("read the image")?)
+    copy_files(root, context, |archive| source.reader.run(|| pack(archive)).failed_to("read the image")?)
 }
 
 type PipedArchive = Writer<BufWriter<PipeWriter>>;
@@ -208,7 +208,7 @@ pub(super) fn copy_files(
     context: &CallContext,
     pack: impl FnOnce(&mut PipedArchive) -> Result<(), Problem> + Send,
 ) -> Result<Vec<String>, Problem> {
-    let (input, output) = io::pipe().doing("copy the image")?;
+    let (input, output) = io::pipe().failed_to("copy the image")?;
     let pack = move || {
         let mut archive = Writer(BufWriter::with_capacity(BUFFER_BYTES, output));
         pack(&mut archive)?;
@@ -218,7 +218,7 @@ pub(super) fn copy_files(
             .map_err(|error| image_problem("read the image", error))
     };
     thread::scope(|scope| {
-        let packer = thread::Builder::new().spawn_scoped(scope, pack).doing("start a thread")?;
+        let packer = thread::Builder::new().spawn_scoped(scope, pack).failed_to("start a thread")?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         let unpacked = super::layer::apply(&mut input, root, context);
         // If the packing thread is still writing, unpacking has failed first, so report that error.
@@ -233,7 +233,7 @@ pub(super) fn copy_files(
 /// Recognises the kind of image in `top`, or in its only subfolder if the archive was made one
 /// level higher.
 fn recognise(top: &Path) -> Result<Form, Problem> {
-    let names: Vec<_> = fs::read_dir(top).doing("examine the image")?.flatten().take(2).collect();
+    let names: Vec<_> = fs::read_dir(top).failed_to("examine the image")?.flatten().take(2).collect();
     let only_name = names.first().filter(|_| names.len() == 1).map(|entry| PathBuf::from(entry.file_name()));
     for inner in [PathBuf::new()].into_iter().chain(only_name.filter(|name| is_folder(&top.join(name)))) {
         let folder = top.join(&inner);

@@ -124,7 +124,7 @@ impl<'a, R: Read> HashingReader<'a, R> {
 
     fn verify(mut self) -> Result<(), Problem> {
         let digest = self.digest;
-        io::copy(&mut self, &mut io::sink()).doing(format_args!("read {digest}"))?;
+        io::copy(&mut self, &mut io::sink()).failed_to(format_args!("read {digest}"))?;
         if digest.ends_with(&HEXLOWER.encode(self.hash.finish().as_ref())) {
             return Ok(());
         }

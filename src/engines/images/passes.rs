@@ -63,7 +63,7 @@ impl<R: Read + Send> Incoming<R> {
     fn unpack(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
         close_volume(volume)?;
         let (stage, mut input) = (volume.join(STAGE), BufReader::with_capacity(MAX_BODY, self.input));
-        records::remove(&stage).doing("remove an earlier pass")?;
+        records::remove(&stage).failed_to("remove an earlier pass")?;
         let removed = self.has_changes.then(|| read_removed(&mut input)).transpose();
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
         let mut staged = Staged { top: stage.clone(), stage, removed, adapted: Vec::new() };
@@ -114,7 +114,7 @@ impl Staged {
             Some(removed) => apply_changes(&self.top, removed, &rootfs),
             None => replace_root(&self.top, &rootfs),
         }
-        .doing("put the files into the server")?;
+        .failed_to("put the files into the server")?;
         let root = Root::open(&rootfs)?;
         finish_volume(volume, &root, &forms::prepare_system(&root)?)?;
         guest::list_adapted_files(volume, adapted)?;
@@ -207,9 +207,9 @@ fn access_of(state: &Metadata) -> Access {
 pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
     const ACTION: &str = "list the server's files";
     let (top, mut out) =
-        (folder::open(&volume.join(ROOTFS)).doing(ACTION)?, BufWriter::with_capacity(MAX_BODY, out));
+        (folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?, BufWriter::with_capacity(MAX_BODY, out));
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    out.write_all(&Listing::first_record(now)).doing(ACTION)?;
+    out.write_all(&Listing::first_record(now)).failed_to(ACTION)?;
     folder::visit_all(&top, context, |path, state| {
         let (kind, Access { uid, gid, mode }) = (state.file_type(), access_of(state));
         let kinds =
@@ -227,7 +227,7 @@ pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Res
         };
         out.write_all(&listed.record(path.as_os_str().as_bytes()))
     })?;
-    out.flush().doing(ACTION)
+    out.flush().failed_to(ACTION)
 }
 
 #[cfg(test)]

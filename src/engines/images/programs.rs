@@ -37,7 +37,7 @@ fn copy(root: &Root, from: &Path, to: &Path) -> Result<(), Problem> {
         copy.write_all_at(&[0; 4], 0x3c)?;
         io::Result::Ok(())
     };
-    steps().doing(format_args!("copy {} into the template", from.display()))
+    steps().failed_to(format_args!("copy {} into the template", from.display()))
 }
 
 /// The length of an ELF file up to the end of its last segment; offsets as in elf(5).

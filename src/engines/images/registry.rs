@@ -54,7 +54,7 @@ pub(super) fn download(
     room: &mut Room,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).doing("prepare the download")?;
+    std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).failed_to("prepare the download")?;
     let mut skopeo = user.command("skopeo");
     skopeo.args([DOWNLOAD_TIMEOUT, "copy", "--quiet", "--remove-signatures", "--retry-times=2", reference]);
     skopeo.arg(format!("oci:{MOUNT_POINT}/{LAYOUT}:image"));
@@ -65,7 +65,7 @@ pub(super) fn download(
         .arg(MOUNT_POINT);
     set_environment(command.arg(skopeo.get_program()).args(skopeo.get_args()), user, context);
     command.env("XDG_DATA_HOME", MOUNT_POINT);
-    let downloads = folder::open(folder).doing("prepare the download")?;
+    let downloads = folder::open(folder).failed_to("prepare the download")?;
     let (download, mut interruption, mut counted_bytes) = (CallContext::default(), Ok(()), 0);
     let result = program::run_watched(&mut command, &download, || {
         // Measuring fails if skopeo renames a file meanwhile. That is ignored, since it is

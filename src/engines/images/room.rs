@@ -36,7 +36,7 @@ pub(crate) struct Room {
 impl Room {
     pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
         let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
-        let folder = folder.doing("measure the pool")?;
+        let folder = folder.failed_to("measure the pool")?;
         let at_start = Capacity::of(&records::path_of(&folder))?;
         Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0, disk: None })
     }

@@ -70,12 +70,12 @@ impl<'a> Source<'a> {
         hasher.update(format!("{} {:?}\n", env!("CARGO_PKG_VERSION"), self.tag).as_bytes());
         match &self.place {
             Place::File(file) => {
-                folder::hash_state(&file.metadata().doing("examine the image")?, &mut hasher)
+                folder::hash_state(&file.metadata().failed_to("examine the image")?, &mut hasher)
             }
             Place::Folder(top, _) => {
                 self.reader
                     .run(|| forms::hash_folder(top, &mut hasher, context))
-                    .doing("examine the image")??;
+                    .failed_to("examine the image")??;
             }
             Place::Registry(reference) => {
                 hasher.update(registry::manifest(reference, self.reader, context)?.as_bytes());

@@ -83,7 +83,7 @@ impl RunningContainer {
     }
 
     pub(crate) fn attach(self, invocation: &Invocation, streams: Streams<'_>) -> Result<Attached, Problem> {
-        let log = File::from(memfd_create("attach", MemfdFlags::CLOEXEC).doing("make a log for LXC")?);
+        let log = File::from(memfd_create("attach", MemfdFlags::CLOEXEC).failed_to("make a log for LXC")?);
         let Self { container, .. } = self;
         let mut command = shell_without_inherited_state();
         command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.place.name);
@@ -94,7 +94,7 @@ impl RunningContainer {
             Streams::Pipes(pipes) => pipes,
             Streams::Terminal(slave) => {
                 command.arg("--ctty");
-                let copy = || slave.try_clone_to_owned().doing("prepare the terminal");
+                let copy = || slave.try_clone_to_owned().failed_to("prepare the terminal");
                 [copy()?, copy()?, copy()?]
             }
         };
@@ -115,11 +115,11 @@ impl RunningContainer {
         ]);
         command.args(invocation.variables.iter().map(|variable| format!("--set-var={variable}")));
         command.arg("--").args(&invocation.words).stdin(input).stdout(output).stderr(errors);
-        let mut lxc_attach = command.spawn().doing("start lxc-attach")?;
+        let mut lxc_attach = command.spawn().failed_to("start lxc-attach")?;
         let pidfd = pidfd_open(Pid::from_child(&lxc_attach), PidfdFlags::empty()).inspect_err(|_| {
             let _ended = lxc_attach.kill().and_then(|()| lxc_attach.wait());
         });
-        let (pidfd, program) = (pidfd.doing("watch lxc-attach")?, invocation.words.first().cloned());
+        let (pidfd, program) = (pidfd.failed_to("watch lxc-attach")?, invocation.words.first().cloned());
         Ok(Attached {
             lxc_attach,
             pidfd,
@@ -187,7 +187,7 @@ impl Attached {
 
     /// Waits for the command's end. Processes that the command has left behind run on.
     pub(crate) fn finish(mut self) -> Result<Ending, Problem> {
-        let status = self.lxc_attach.wait().doing("wait for lxc-attach")?;
+        let status = self.lxc_attach.wait().failed_to("wait for lxc-attach")?;
         self.is_reaped = true;
         let code = status.code().or(status.signal().map(|signal| 128 + signal));
         let code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX);

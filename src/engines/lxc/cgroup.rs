@@ -115,7 +115,7 @@ impl<'a> Cgroups<'a> {
         // This shell thaws the container when its stdin closes, so also if the service is killed.
         let mut command = Command::new("/bin/sh");
         command.args(["-c", "trap '' HUP INT TERM; read -r _; echo $0", freezer.thawed]).process_group(0);
-        let mut thawer = command.stdin(Stdio::piped()).stdout(switch).spawn().doing("prepare a freeze")?;
+        let mut thawer = command.stdin(Stdio::piped()).stdout(switch).spawn().failed_to("prepare a freeze")?;
         let (done, is_done) = mpsc::channel::<()>();
         thread::scope(|scope| {
             let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
@@ -147,7 +147,7 @@ impl<'a> Cgroups<'a> {
         let folder = v1
             .or_else(|| self.folder(""))
             .ok_or_else(|| failed("the container has no cgroup for the processor"))?;
-        fs::write(folder.join(file), value).doing("limit the processor")
+        fs::write(folder.join(file), value).failed_to("limit the processor")
     }
 
     /// Gives the container the weights of work in the background.

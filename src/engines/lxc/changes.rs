@@ -66,7 +66,7 @@ impl Watch {
         }
         let changed = changed_file(&volume.join(ROOTFS), Path::new(""), self.began_at, context);
         Ok(changed
-            .doing("search the server's files")?
+            .failed_to("search the server's files")?
             .map(|path| quoted(Path::new("/").join(path).display())))
     }
 }

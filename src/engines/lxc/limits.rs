@@ -133,7 +133,7 @@ impl Cgroup {
 
     fn write(&self, (file, value): &Setting) -> Result<(), Problem> {
         fs::write(self.folder.join(file), value)
-            .doing(format_args!("set the container's {file} to {value}"))?;
+            .failed_to(format_args!("set the container's {file} to {value}"))?;
         held(&WRITTEN_FILES).insert(file);
         Ok(())
     }
@@ -198,7 +198,7 @@ impl Cgroup {
             // In version 1 a cgroup below would not share this limit, so the guest may make none.
             let closed = chown(&self.folder, Some(0), Some(0))
                 .and_then(|()| fs::set_permissions(&self.folder, Permissions::from_mode(0o755)));
-            closed.doing("protect the container's limit for I/O")?;
+            closed.failed_to("protect the container's limit for I/O")?;
         }
         settings.iter().try_for_each(|setting| self.write(setting))
     }

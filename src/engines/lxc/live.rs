@@ -128,7 +128,7 @@ impl Container {
         given: Vec<Card>,
         definition: &RunConfig,
     ) -> Result<Vec<Card>, Problem> {
-        let links = || netlink::links().doing("list the host's interfaces");
+        let links = || netlink::links().failed_to("list the host's interfaces");
         let before = links()?;
         let (found, files) = (self.ports(&before)?, PortFiles(&self.place.folder));
         // The guest can move a card into another namespace. Its port would lose its filter to the
@@ -179,8 +179,8 @@ fn update_addresses(old: &Card, card: &Card, config: &NicConfig) -> Result<(), P
     for address in old.addresses.iter().filter(|address| !card.addresses.contains(address)) {
         // Without this setting, deleting a subnet's primary address also deletes its secondaries.
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"), "1")
-            .doing("keep the other addresses")?;
-        if netlink::has_address(*address).doing("list the server's addresses")? {
+            .failed_to("keep the other addresses")?;
+        if netlink::has_address(*address).failed_to("list the server's addresses")? {
             ip(&format!("address delete {address} dev {name}"))?;
         }
     }

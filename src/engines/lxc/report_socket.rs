@@ -38,7 +38,7 @@ impl ReportSocket {
         let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
         // Entering the network fails if the process has ended, so the pidfd cannot be that of
         // another process with the same id.
-        let socket = process.in_network(|| bind(&container.monitor).doing("listen for reports")).ok()?;
+        let socket = process.in_network(|| bind(&container.monitor).failed_to("listen for reports")).ok()?;
         Some(Self { socket, init })
     }
 }

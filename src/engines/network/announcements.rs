@@ -34,7 +34,7 @@ pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
     let mut senders = Vec::new();
     for (name, mac) in cards {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")
-            .doing("turn off gratuitous ARP")?;
+            .failed_to("turn off gratuitous ARP")?;
         let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
         // A card that its guest keeps down cannot be opened, and has nothing to show.
         senders.push((name, mac, open(name).ok()));
@@ -56,8 +56,8 @@ pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
 
 /// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the budget.
 pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
-    let links = netlink::links().doing("list the server's interfaces")?;
-    let addresses = netlink::addresses().doing("list the server's addresses")?;
+    let links = netlink::links().failed_to("list the server's interfaces")?;
+    let addresses = netlink::addresses().failed_to("list the server's addresses")?;
     let mut frames = Vec::new();
     for (name, sender) in cards(names)? {
         let number = links.iter().find(|link| link.name == name && link.is_up).map(|link| link.number);

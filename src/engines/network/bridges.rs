@@ -148,7 +148,7 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn of(bridge: &'a str, card: &NicConfig) -> Result<Self, Problem> {
-        let site = Self::read(bridge, gateway_address(card), card.gateway).doing("look for the bridge")?;
+        let site = Self::read(bridge, gateway_address(card), card.gateway).failed_to("look for the bridge")?;
         Ok(Self { is_routed: !card.address.contains(&card.gateway), ..site })
     }
 
@@ -244,7 +244,7 @@ impl<'a> HostNetwork<'a> {
     fn required_action(&self, card: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
         let (bridge, range) = (quoted(self.bridge), self.range);
         let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
-        let way = || self.describe_route_to_range().doing("read the host's routes");
+        let way = || self.describe_route_to_range().failed_to("read the host's routes");
         // A VLAN leads to a real network, so its bridge is always the administrator's.
         let is_awaited = card.awaits_bridge || card.vlan.is_some();
         match self.link_named(self.bridge) {

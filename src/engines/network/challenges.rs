@@ -46,7 +46,7 @@ impl Responder {
         (addresses, bridges): (Vec<IpNet>, &[String]),
         answers: Vec<String>,
     ) -> Result<Self, Problem> {
-        let mut links = netlink::links().doing("list the host's interfaces")?;
+        let mut links = netlink::links().failed_to("list the host's interfaces")?;
         links.retain(|link| link.is_up && link.name != "lo" && link.kind != "ifb");
         links.retain(|link| {
             !ports::is_server_port(link) && !ports::is_probe_port(link) && !ports::is_tunnel(link)
@@ -84,7 +84,7 @@ impl Responder {
 
 /// The addresses of the host itself.
 pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
-    let all = netlink::addresses().doing("list the host's addresses")?;
+    let all = netlink::addresses().failed_to("list the host's addresses")?;
     Ok(all.into_iter().map(|own| own.net.addr()).filter(|own| !own.is_loopback()).collect())
 }
 

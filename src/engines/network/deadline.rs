@@ -129,8 +129,8 @@ impl Classifier {
         let network = private_link::new_namespace()?;
         let inside = || {
             move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))
-                .doing("enter a network")?;
-            self.attach(LOOPBACK, Existing::Replace).doing("attach the classifier for leases")
+                .failed_to("enter a network")?;
+            self.attach(LOOPBACK, Existing::Replace).failed_to("attach the classifier for leases")
         };
         thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
     }

@@ -120,10 +120,10 @@ fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
         wait_for(END_TIMEOUT, || server.has_ended());
     }
     if hosts.is_empty() {
-        return records::remove(folder).doing("remove the settings of DHCP");
+        return records::remove(folder).failed_to("remove the settings of DHCP");
     }
     need_dnsmasq()?;
-    fs::create_dir_all(folder).doing("make a folder for DHCP")?;
+    fs::create_dir_all(folder).failed_to("make a folder for DHCP")?;
     records::provide(&file, text.as_bytes())?;
     let mut command = program::command("dnsmasq");
     command

@@ -107,7 +107,7 @@ impl PortFiles<'_> {
     /// Writes the settings, and the script of each card. Unchanged files are left alone.
     pub(crate) fn save(self, settings: &Settings, cards: &[PortRules]) -> Result<(), Problem> {
         if !self.0.join(FOLDER).exists() {
-            fs::create_dir(self.0.join(FOLDER)).doing("make the folder of the server's ports")?;
+            fs::create_dir(self.0.join(FOLDER)).failed_to("make the folder of the server's ports")?;
         }
         records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
         for rules in cards {
@@ -115,10 +115,10 @@ impl PortFiles<'_> {
         }
         for number in self.numbers("sh") {
             if cards.iter().all(|rules| rules.card.number != number) {
-                records::remove(&self.path(&format!("{number}.sh"))).doing("remove a card's script")?;
+                records::remove(&self.path(&format!("{number}.sh"))).failed_to("remove a card's script")?;
             }
         }
-        let json = serde_json::to_vec(settings).doing("describe the server's filter")?;
+        let json = serde_json::to_vec(settings).failed_to("describe the server's filter")?;
         records::provide(&self.path(SETTINGS), &json)
     }
 
@@ -132,7 +132,7 @@ impl PortFiles<'_> {
     }
 
     pub(crate) fn remove(self) -> Result<(), Problem> {
-        records::remove(&self.0.join(FOLDER)).doing("remove the files of a server's ports")
+        records::remove(&self.0.join(FOLDER)).failed_to("remove the files of a server's ports")
     }
 
     /// The numbers of the cards that have a file with this extension.
@@ -155,7 +155,7 @@ impl PortFiles<'_> {
 
     /// Forgets the ports of the last run. Their files stay, since their rules may still be loaded.
     pub(crate) fn forget_last_run(self) -> Result<(), Problem> {
-        records::remove(&self.path(ERRORS)).doing("remove a file of the last run")?;
+        records::remove(&self.path(ERRORS)).failed_to("remove a file of the last run")?;
         let forget = |number| records::provide(&self.path(&format!("{number}.port")), b"");
         self.numbers("port").into_iter().try_for_each(forget)
     }

@@ -71,7 +71,7 @@ impl GuardTables {
         state.guard = guard;
         // A full disk must not keep the rules from the kernel.
         self.load(&mut state).and(stored)?;
-        self.reports(&state.guard).doing("read what guests have sent to hosts and private networks")
+        self.reports(&state.guard).failed_to("read what guests have sent to hosts and private networks")
     }
 
     /// Restores the tables after a boot or a flush. Does nothing while the cluster has no guest.
@@ -84,7 +84,7 @@ impl GuardTables {
         if FAMILIES.into_iter().any(|family| self.is_loaded(family)) {
             nftables::run(&FAMILIES.map(|family| rules::removal(family, &self.table)).concat())?;
         }
-        records::remove(&self.record).doing("remove the record of what guests may reach")
+        records::remove(&self.record).failed_to("remove the record of what guests may reach")
     }
 
     fn is_loaded(&self, family: Family) -> bool {

@@ -141,7 +141,7 @@ impl Nat {
         }
         if networks.is_empty() {
             let remove = |name| records::remove(&self.directory.join(name));
-            return remove(SCRIPT_FILE).and_then(|()| remove(RECORD_FILE)).doing("remove the record of NAT");
+            return remove(SCRIPT_FILE).and_then(|()| remove(RECORD_FILE)).failed_to("remove the record of NAT");
         }
         turn_on_forwarding(&ranges)
     }
@@ -150,7 +150,7 @@ impl Nat {
 /// Turns forwarding on for the families of these ranges.
 pub(super) fn turn_on_forwarding(ranges: &[IpNet]) -> Result<(), Problem> {
     if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
-        fs::write(IPV4_FORWARDING, "1").doing("turn on forwarding for IPv4")?;
+        fs::write(IPV4_FORWARDING, "1").failed_to("turn on forwarding for IPv4")?;
     }
     if ranges.iter().any(|range| range.addr().is_ipv6()) { forward_ipv6() } else { Ok(()) }
 }
@@ -163,7 +163,7 @@ impl Network {
     }
 
     fn is_on_own_bridge(&self) -> Result<bool, Problem> {
-        bridges::is_own_gateway(&self.bridge, self.range, self.gateway).doing("look for the bridge")
+        bridges::is_own_gateway(&self.bridge, self.range, self.gateway).failed_to("look for the bridge")
     }
 }
 
@@ -199,14 +199,14 @@ fn forward_ipv6() -> Result<(), Problem> {
     if is_set(&switch, "1") {
         return Ok(());
     }
-    let links = netlink::links().doing("list the host's interfaces")?;
+    let links = netlink::links().failed_to("list the host's interfaces")?;
     for link in
         links.iter().filter(|link| !ports::is_server_port(link) && !bridges::is_marked_as_own(link, &links))
     {
         let setting = |name| format!("{IPV6_SETTINGS}/{}/{name}", link.name);
         if is_set(&setting("accept_ra"), "1") && is_set(&setting("forwarding"), "0") {
-            fs::write(setting("accept_ra"), "2").doing("keep router advertisements")?;
+            fs::write(setting("accept_ra"), "2").failed_to("keep router advertisements")?;
         }
     }
-    fs::write(switch, "1").doing("turn on forwarding for IPv6")
+    fs::write(switch, "1").failed_to("turn on forwarding for IPv6")
 }

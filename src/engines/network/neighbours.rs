@@ -174,7 +174,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
 }
 
 fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem> {
-    let links = netlink::links().doing("list the host's interfaces")?;
+    let links = netlink::links().failed_to("list the host's interfaces")?;
     let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
     let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;
     let sender = bridge.mac.ok_or_else(no_bridge)?;
@@ -183,7 +183,7 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
     for device in devices_for(&links, bridge, probe.vlan) {
         captures.push(listen(device, probe.vlan).map_err(unable)?);
     }
-    let mut own = netlink::addresses().doing("list the host's addresses")?;
+    let mut own = netlink::addresses().failed_to("list the host's addresses")?;
     own.retain(|prefix| prefix.link == Some(bridge.number));
     let frame_for = |address: IpAddr| {
         // An ordinary request claims nothing, and passes the switches that drop probes.

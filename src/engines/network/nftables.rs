@@ -81,7 +81,7 @@ pub(super) fn run(script: &str) -> Result<(), Problem> {
         file.write_all(script.as_bytes())?;
         file.rewind().map(|()| file)
     };
-    let input = write().doing("write rules for nftables")?;
+    let input = write().failed_to("write rules for nftables")?;
     program::run(program::command("nft").args(["--file", "-"]).stdin(input), &CallContext::default())
         .map(drop)
 }

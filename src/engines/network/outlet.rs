@@ -93,7 +93,7 @@ impl Outlet {
         };
         let mut capture =
             open().map_err(|error| failed(format!("cannot listen on {}: {error}", self.name)))?;
-        SockRef::from(&capture).attach_filter(&ANSWERS).doing("filter the answers to probes")?;
+        SockRef::from(&capture).attach_filter(&ANSWERS).failed_to("filter the answers to probes")?;
         let _unfiltered = (0..MAX_BUFFERED_FRAMES).take_while(|_| capture.next_packet().is_ok()).count();
         Ok(capture)
     }

@@ -71,7 +71,7 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
 /// The ports of the container with this network namespace, oldest first. Only the host's side is
 /// read: the container's root could name any host interface as a card's peer.
 pub(crate) fn of_namespace<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
-    let number = netlink::namespace_number(namespace).doing("look for the server's port")?;
+    let number = netlink::namespace_number(namespace).failed_to("look for the server's port")?;
     let leads_there =
         |link: &&Link| number.is_some() && link.peer_namespace == number && is_server_port(link);
     let mut ports: Vec<_> = links.iter().filter(leads_there).collect();

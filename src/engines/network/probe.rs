@@ -98,7 +98,7 @@ impl Probes {
         network: &ProbedNetwork,
         filter: &str,
     ) -> Result<(u32, Capture<Active>), Problem> {
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         let port = ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
         let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
         ports::join(&links, port, &network.bridge, "down")?;

@@ -145,7 +145,7 @@ impl Kernel {
 }
 
 pub(crate) fn links() -> Result<Vec<Link>, Problem> {
-    netlink::links().doing("list the host's interfaces")
+    netlink::links().failed_to("list the host's interfaces")
 }
 
 /// The forwarded ports of this host's own addresses on which one of its programs listens.

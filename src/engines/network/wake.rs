@@ -83,7 +83,7 @@ pub(super) fn inside<T: Send>(
 ) -> Result<T, Problem> {
     let entered = || {
         move_into_thread_name_spaces(network.as_fd(), ThreadNameSpaceType::NETWORK)
-            .doing("enter a network")?;
+            .failed_to("enter a network")?;
         work()
     };
     thread::scope(|scope| scope.spawn(entered).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
@@ -97,7 +97,7 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
         }
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = net::socket_with(family, SocketType::RAW, flags, Some(ipproto::RAW))
-            .doing("open a raw socket")?;
+            .failed_to("open a raw socket")?;
         for burst in own.chunks(BURST) {
             for (packet, peer) in burst {
                 // The guest may have no route to one peer, or drop the packet itself.

@@ -58,7 +58,7 @@ impl Agent {
         let ask = || {
             let answer =
                 Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments.clone()));
-            answer.doing("reach the guest agent")
+            answer.failed_to("reach the guest agent")
         };
         let is_thawed = || !self.0.place.folder.join(FROZEN_MARKER).exists();
         match ask()? {
@@ -239,7 +239,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     answer.and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug())))).map_err(|error| {
         failed(format!("the guest agent has not thawed the machine's file systems yet: {error}; its host keeps trying"))
     })?;
-    crate::records::remove(&marker).doing("note that the machine is thawed")
+    crate::records::remove(&marker).failed_to("note that the machine is thawed")
 }
 
 /// The same for any server; only a running machine can be frozen.

@@ -52,7 +52,7 @@ pub(super) fn remove_spoilt(disk: &Path) -> Result<(), Problem> {
         program::run(command.args(words).args(["-f", "qcow2"]).arg(disk).args(name), &CallContext::default())
     };
     let told: Value =
-        serde_json::from_str(&run(&["info", "--output=json"], None)?).doing("read what qemu-img says")?;
+        serde_json::from_str(&run(&["info", "--output=json"], None)?).failed_to("read what qemu-img says")?;
     let is_spoilt =
         |bitmap: &&Value| bitmap.get("flags").into_iter().flat_map(items).any(|flag| flag == "in-use");
     let spoilt = told.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_spoilt);

@@ -35,8 +35,8 @@ pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> 
         read.args([format!("bs={START_BYTES}"), format!("if={DISK}"), format!("of={file}")]),
         context,
     )?;
-    let start = fs::read(draft.join(file)).doing(what)?;
-    records::remove(&draft.join(file)).doing(what)?;
+    let start = fs::read(draft.join(file)).failed_to(what)?;
+    records::remove(&draft.join(file)).failed_to(what)?;
     if has_efi_partition(&start) && !may_boot_from_bios(&start) {
         return Err(invalid(FailureSentence::NeedsUefi.text()));
     }

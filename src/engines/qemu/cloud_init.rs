@@ -56,7 +56,7 @@ pub(super) fn arguments(
     };
     let folder = place.folder.join(FOLDER);
     let files = folder.join("files");
-    DirBuilder::new().recursive(true).mode(0o700).create(&files).doing("make the disk for cloud-init")?;
+    DirBuilder::new().recursive(true).mode(0o700).create(&files).failed_to("make the disk for cloud-init")?;
     let meta_data = json!({ "instance-id": identity.id.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
     let network = network_config(definition, &name_servers::of_guest(&definition.name_servers));
     // JSON is YAML, and leaves no text a way out of its string.

@@ -90,21 +90,21 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
         format_of(form)?;
     }
     let allocated =
-        std::os::unix::fs::MetadataExt::blocks(&given.metadata().doing(what)?).saturating_mul(512);
+        std::os::unix::fs::MetadataExt::blocks(&given.metadata().failed_to(what)?).saturating_mul(512);
     Capacity::of(draft)?.admit("the machine's disk", allocated)?;
-    fs::create_dir(&folder).doing(what)?;
-    let copy = File::create_new(folder.join(SOURCE)).doing(what)?;
+    fs::create_dir(&folder).failed_to(what)?;
+    let copy = File::create_new(folder.join(SOURCE)).failed_to(what)?;
     match form {
         Form::Ova => {
             let (pool, mut written) = (Capacity::of(draft)?, 0);
             let write = |piece: &[u8]| {
                 written += piece.len() as u64;
                 pool.admit("the machine's disk", written)?;
-                (&copy).write_all(piece).doing("unpack the OVA")
+                (&copy).write_all(piece).failed_to("unpack the OVA")
             };
             ova::unpack(given, write, context)?
         }
-        Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).doing(what)?,
+        Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
     }
     // The user's file may have changed meanwhile, so only the copy counts.
     let format = format_of(form_of(&copy))?;
@@ -124,23 +124,23 @@ pub(crate) fn in_draft(
 ) -> Result<(), Problem> {
     let folder = draft.join(FOLDER);
     let moved = fs::create_dir(&folder).and_then(|()| fs::rename(draft.join(name), folder.join(SOURCE)));
-    moved.doing("move the machine's disk")?;
+    moved.failed_to("move the machine's disk")?;
     finish(draft, format, disk_bytes, context)
 }
 
 /// Checks and converts the file [`SOURCE`], and removes it.
 fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
     let (what, folder) = ("convert the machine's disk", draft.join(FOLDER));
-    let copy = records::open_regular_file(&folder.join(SOURCE)).doing(what)?;
+    let copy = records::open_regular_file(&folder.join(SOURCE)).failed_to(what)?;
     // The pool's free space is exact only after a sync.
-    copy.sync_all().doing(what)?;
+    copy.sync_all().failed_to(what)?;
     if format == "qcow2" {
         image::disk_bytes(&folder.join(SOURCE))?;
     }
     // The folder stays root's, so the program can write these two files and make no others.
-    let output = File::create_new(folder.join(DISK)).doing(what)?;
-    [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).doing(what)?;
-    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).doing(what)?;
+    let output = File::create_new(folder.join(DISK)).failed_to(what)?;
+    [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).failed_to(what)?;
+    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).failed_to(what)?;
 
     let told = ask(&folder, &["info", "-f", format], context)?;
     check_is_one_file(&told)?;
@@ -160,8 +160,8 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
     let report = || context.report(output.metadata().map_or(0, |found| found.len()), total);
     program::run_watched(&mut convert, context, report).map_err(|problem| unreadable(problem, context))?;
-    chown(folder.join(DISK), Some(0), Some(0)).doing(what)?;
-    fs::rename(folder.join(DISK), draft.join(DISK)).and_then(|()| records::remove(&folder)).doing(what)
+    chown(folder.join(DISK), Some(0), Some(0)).failed_to(what)?;
+    fs::rename(folder.join(DISK), draft.join(DISK)).and_then(|()| records::remove(&folder)).failed_to(what)
 }
 
 fn format_of(form: Form) -> Result<&'static str, Problem> {
@@ -230,7 +230,7 @@ fn ask(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Pr
     let mut command = confined(folder, &HEADER_LIMITS);
     let said = program::run(command.args(words).args(["--output=json", SOURCE]), context);
     serde_json::from_str(&said.map_err(|problem| unreadable(problem, context))?)
-        .doing("read what qemu-img says")
+        .failed_to("read what qemu-img says")
 }
 
 fn unreadable(problem: Problem, context: &CallContext) -> Problem {

@@ -79,7 +79,7 @@ fn copy(
         INDEX,
     ]);
     program::run(create.arg(length.to_string()), context)?;
-    let open = |path: &Path| File::options().read(true).write(true).open(path).doing("open the copy");
+    let open = |path: &Path| File::options().read(true).write(true).open(path).failed_to("open the copy");
     let (index, data) = (open(&folder.join(INDEX))?, open(order.target)?);
     let run = || {
         add_target(&mut connect()?, &index, &data)?;
@@ -92,7 +92,7 @@ fn copy(
         wait_for_job(&connect, context)
     };
     run().and(jobs::end(&connect, JOB))?;
-    data.set_len(length).and_then(|()| data.sync_all()).doing("write the copy")?;
+    data.set_len(length).and_then(|()| data.sync_all()).failed_to("write the copy")?;
     let copied = match base {
         Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
         None if order.earlier.is_empty() => Copied::Whole(None),
@@ -101,7 +101,7 @@ fn copy(
             Copied::Whole(Some(LOST_BITMAP.to_owned()))
         }
     };
-    records::remove(&folder.join(INDEX)).doing("remove the index of the copy").map(|()| copied)
+    records::remove(&folder.join(INDEX)).failed_to("remove the index of the copy").map(|()| copied)
 }
 
 fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {

@@ -44,7 +44,7 @@ pub(crate) struct Events {
 
 impl Events {
     pub(crate) fn connect(folder: &Path) -> Result<Self, Problem> {
-        let stream = BufReader::new(qmp::open(&folder.join(SOCKET), CONSOLE_INTERVAL).doing("reach QEMU")?);
+        let stream = BufReader::new(qmp::open(&folder.join(SOCKET), CONSOLE_INTERVAL).failed_to("reach QEMU")?);
         let events =
             Self { stream, line: Vec::new(), next_read: Some(Instant::now()), ready: VecDeque::new() };
         events.send("qmp_capabilities", "", json!({}));

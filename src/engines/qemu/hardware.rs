@@ -212,7 +212,7 @@ pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Pr
 
 fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Problem> {
     let is_emulated = accelerator.is_emulated();
-    let (input, mut commands) = std::io::pipe().doing("make a pipe")?;
+    let (input, mut commands) = std::io::pipe().failed_to("make a pipe")?;
     for (name, arguments) in [
         ("qmp_capabilities", json!({})),
         ("query-version", json!({})),
@@ -221,7 +221,7 @@ fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Probl
         ("quit", json!({})),
     ] {
         writeln!(commands, "{}", json!({"execute": name, "id": name, "arguments": arguments}))
-            .doing("ask QEMU")?;
+            .failed_to("ask QEMU")?;
     }
     let mut command = program::command(PROGRAM);
     command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "none", "-qmp", "stdio"]);

@@ -77,7 +77,7 @@ fn prepare_installation(
     source: &VolumeSource<'_>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    records::open_regular_file(&draft.join(ISO)).doing("read the ISO")?;
+    records::open_regular_file(&draft.join(ISO)).failed_to("read the ISO")?;
     make_disk(&draft.join(DISK), empty_disk_bytes(source), context)?;
     // An installer would offer the disk for cloud-init as a target, so it is there only on request.
     let setup = source.setup;
@@ -131,13 +131,13 @@ pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Resul
 
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's files";
-    let total = source.metadata().doing(what)?.len();
+    let total = source.metadata().failed_to(what)?.len();
     Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's file", total)?;
-    let (mut target, mut done) = (File::create_new(target).doing(what)?, 0);
+    let (mut target, mut done) = (File::create_new(target).failed_to(what)?, 0);
     while done < total {
         context.check()?;
         match io::copy(&mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)), &mut target)
-            .doing(what)?
+            .failed_to(what)?
         {
             0 => break,
             bytes => done += bytes,
@@ -156,7 +156,7 @@ pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
 
 /// Refuses the folder of a snapshot from which no machine could start.
 pub(super) fn check_snapshot(folder: &Path) -> Result<(), Problem> {
-    layers::Disk::open(folder).doing("read the machine's disk")?;
+    layers::Disk::open(folder).failed_to("read the machine's disk")?;
     check_kernel(folder).map(drop)
 }
 
@@ -165,7 +165,7 @@ fn check_kernel(volume: &Path) -> Result<bool, Problem> {
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
     for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
         records::open_regular_file(&volume.join(name))
-            .doing(format_args!("read the volume's {name}"))
+            .failed_to(format_args!("read the volume's {name}"))
             .map_err(invalid)?;
     }
     Ok(has_kernel)
@@ -175,12 +175,12 @@ fn check_kernel(volume: &Path) -> Result<bool, Problem> {
 pub(super) fn stores_bitmaps(path: &Path) -> Result<bool, Problem> {
     let mut version = [0; 4];
     let read = records::open_regular_file(path).and_then(|file| file.read_exact_at(&mut version, 4));
-    read.doing("read the machine's disk").map(|()| 3 <= u32::from_be_bytes(version))
+    read.failed_to("read the machine's disk").map(|()| 3 <= u32::from_be_bytes(version))
 }
 
 /// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.
 pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
-    let file = records::open_regular_file(path).doing("read the machine's disk").map_err(invalid)?;
+    let file = records::open_regular_file(path).failed_to("read the machine's disk").map_err(invalid)?;
     let field = |offset| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes, offset).map_or(0, |()| u64::from_be_bytes(bytes))

@@ -26,7 +26,7 @@ const SIGNATURES: [[u8; 5]; 2] = [*b"CD001", *b"BEA01"];
 
 /// Copies a user's ISO into a draft, and returns its size.
 pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<u64, Problem> {
-    let (mut signature, bytes) = ([0; 5], file.metadata().doing("read the ISO")?.len());
+    let (mut signature, bytes) = ([0; 5], file.metadata().failed_to("read the ISO")?.len());
     if file.read_exact_at(&mut signature, SIGNATURE_OFFSET).is_err() || !SIGNATURES.contains(&signature) {
         return Err(invalid("the file is no ISO; give the image of a CD or a DVD, unpacked"));
     }
@@ -37,8 +37,8 @@ pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<
 /// Writes the ISO of another pool into a draft. It leaves the pool its reserve.
 pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem> {
     let (pool, what) = (Capacity::of(draft)?, "receive the ISO");
-    let mut file = File::create_new(draft.join(ISO)).doing(what)?;
-    pool.admit("the ISO", io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).doing(what)?)
+    let mut file = File::create_new(draft.join(ISO)).failed_to(what)?;
+    pool.admit("the ISO", io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).failed_to(what)?)
 }
 
 pub(super) fn is_inserted(definition: &RunConfig) -> bool {
@@ -62,7 +62,7 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
 }
 
 pub(crate) fn remove_if_ejected(volume: &Path, definition: &RunConfig) -> Result<(), Problem> {
-    if is_inserted(definition) { Ok(()) } else { records::remove(&volume.join(ISO)).doing("remove the ISO") }
+    if is_inserted(definition) { Ok(()) } else { records::remove(&volume.join(ISO)).failed_to("remove the ISO") }
 }
 
 /// Whether QEMU has the ISO open, in the drive or after the guest has ejected it.

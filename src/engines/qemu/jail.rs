@@ -39,7 +39,7 @@ pub(super) fn arguments(place: &InstanceDir, help: &str) -> Result<Vec<String>, 
     // A library expects a missing file, and not always one that it may not look for.
     let made = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
-    made.doing("make the root folder of QEMU")?;
+    made.failed_to("make the root folder of QEMU")?;
     let root = root.to_str().ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
     let (mut arguments, mut run_with) = (Vec::new(), Vec::new());
     for (flag, key, value) in [("-chroot", "chroot", root), ("-runas", "user", &format!("{user}:{user}"))] {
@@ -67,7 +67,7 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
         return Ok(user);
     }
     let _turn = held(&CHOOSING);
-    let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).doing("look for a free user")?;
+    let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).failed_to("look for a free user")?;
     let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
     let first = crc32c::crc32c(name.as_bytes()) % USERS;
     let mut users = (first..first + USERS).map(|number| FIRST_USER + number % USERS);

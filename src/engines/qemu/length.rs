@@ -28,7 +28,7 @@ pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
 
 /// Refuses a file that ends before `end`.
 pub(super) fn check(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
-    let length = file.metadata().doing(format_args!("measure the {what}"))?.len();
+    let length = file.metadata().failed_to(format_args!("measure the {what}"))?.len();
     end.filter(|end| length < *end).map_or(Ok(()), |end| {
         Err(invalid(format!("the {what} is cut short: it has {length} bytes, and its tables need {end}; copy or download it again")))
     })

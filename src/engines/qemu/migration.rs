@@ -101,8 +101,8 @@ impl Side {
     /// The connection through which the mirror writes the target's disk.
     pub(crate) fn open_disk(&mut self) -> Result<UnixStream, Problem> {
         let what = "open the disk for the mirror";
-        let path = ShortPath::to(&self.machine.place.folder.join(DISK_SOCKET)).doing(what)?;
-        let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).doing(what)?;
+        let path = ShortPath::to(&self.machine.place.folder.join(DISK_SOCKET)).failed_to(what)?;
+        let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).failed_to(what)?;
         self.qmp.name_file(JOB, &listener)?;
         self.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
         self.qmp.ask(
@@ -110,7 +110,7 @@ impl Side {
             json!({"type": "nbd", "id": JOB, "node-name": DISK_NODE, "writable": true}),
         )?;
         self.has_mirror = true;
-        UnixStream::connect(&path).doing(what)
+        UnixStream::connect(&path).failed_to(what)
     }
 
     /// Lets the target read the machine's memory from this socket.

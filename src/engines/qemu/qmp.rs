@@ -56,7 +56,7 @@ impl Qmp {
 
     pub(super) fn connect_to(socket: &Path, patience: Duration) -> Result<Self, Problem> {
         let mut qmp = Self {
-            stream: BufReader::new(open(socket, patience).doing("reach QEMU")?),
+            stream: BufReader::new(open(socket, patience).failed_to("reach QEMU")?),
             has_skipped_event: false,
         };
         qmp.ask("qmp_capabilities", json!({}))?;
@@ -104,11 +104,11 @@ impl Qmp {
         file: Option<BorrowedFd<'_>>,
     ) -> Result<Value, Problem> {
         let what = format!("ask QEMU for {command}");
-        self.send(&json!({"execute": command, "arguments": arguments}), file).doing(&what)?;
+        self.send(&json!({"execute": command, "arguments": arguments}), file).failed_to(&what)?;
         for _ in 0..MAX_EVENTS {
             let mut line = Vec::new();
-            (&mut self.stream).take(MAX_LINE).read_until(b'\n', &mut line).doing(&what)?;
-            let mut message: Value = serde_json::from_slice(&line).doing(&what)?;
+            (&mut self.stream).take(MAX_LINE).read_until(b'\n', &mut line).failed_to(&what)?;
+            let mut message: Value = serde_json::from_slice(&line).failed_to(&what)?;
             if let Some(answer) = message.get_mut("return") {
                 return Ok(answer.take());
             }

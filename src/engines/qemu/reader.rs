@@ -26,7 +26,7 @@ fn place_beside(machine: &InstanceDir) -> InstanceDir {
 /// The lock that is held while a QEMU opens the machine's disk or a reader closes it.
 fn lock(place: &InstanceDir) -> Result<File, Problem> {
     let file = fs::create_dir_all(&place.folder).and_then(|()| File::create(place.folder.join(LOCK_FILE)));
-    file.and_then(|file| file.lock().map(|()| file)).doing("lock the machine's disk")
+    file.and_then(|file| file.lock().map(|()| file)).failed_to("lock the machine's disk")
 }
 
 /// The QEMU that has the disk: the machine, or else a new reader.
@@ -36,7 +36,7 @@ pub(super) fn find_or_start(place: &InstanceDir, disk: &Path) -> Result<Machine,
         return Ok(machine);
     }
     image::disk_bytes(disk)?;
-    fs::create_dir_all(&own.folder).doing("make a folder for QEMU")?;
+    fs::create_dir_all(&own.folder).failed_to("make a folder for QEMU")?;
     let mut command = program::command(PROGRAM);
     command.current_dir(&own.folder).args(basic_arguments(&own)).args(["-machine", "none"]);
     command.args(jail::arguments(place, &help()?)?);

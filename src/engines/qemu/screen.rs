@@ -22,6 +22,6 @@ pub(super) fn arguments() -> [String; 4] {
 /// A connection that speaks the protocol of VNC, without a password.
 pub(crate) fn open(place: &InstanceDir) -> Result<UnixStream, Problem> {
     Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
-    let socket = qmp::open(&place.folder.join(SOCKET), TIMEOUT).doing("open the screen")?;
-    socket.set_read_timeout(None).doing("open the screen").map(|()| socket)
+    let socket = qmp::open(&place.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
+    socket.set_read_timeout(None).failed_to("open the screen").map(|()| socket)
 }

@@ -26,7 +26,7 @@ impl Line {
             Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
         let lock = lock(place)
             .ok_or_else(|| invalid("another session has the serial console; leave that one first"))?;
-        let (socket, far) = UnixStream::pair().doing("open the serial console")?;
+        let (socket, far) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
         qmp.name_file("serial", &far)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});

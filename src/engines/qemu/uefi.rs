@@ -32,9 +32,9 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
     admit(definition)?;
     let variables = volume.join(UEFI_VARIABLES);
     if fs::symlink_metadata(&variables).is_err() {
-        records::write_bytes(&variables, &fs::read(FIRST_VARIABLES).doing("read the variables of OVMF")?)?;
+        records::write_bytes(&variables, &fs::read(FIRST_VARIABLES).failed_to("read the variables of OVMF")?)?;
     }
-    records::open_regular_file(&variables).doing("read the machine's UEFI variables").map_err(invalid)?;
+    records::open_regular_file(&variables).failed_to("read the machine's UEFI variables").map_err(invalid)?;
     Ok([
         raw_file_arguments("uefi-code", Path::new(CODE), true)?,
         raw_file_arguments(UEFI_VARIABLES, &variables, false)?,

@@ -41,7 +41,7 @@ impl Repository<'_> {
         limit_mbps: Option<u32>,
     ) -> Result<u64, Problem> {
         let point = manifest.point.ok_or_else(|| invalid("the manifest of a backup must name its id"))?;
-        let json = serde_json::to_vec(manifest).doing("write the manifest")?;
+        let json = serde_json::to_vec(manifest).failed_to("write the manifest")?;
         if json.len() > Manifest::MAX_BYTES || manifest.name.contains(char::is_control) {
             return Err(invalid("the manifest is larger than 64 KiB, or its server's name is not plain"));
         }
@@ -100,5 +100,5 @@ fn prepare(copy: &Path, manifest: &Manifest) -> Result<(), Problem> {
         }
         std::io::Result::Ok(())
     };
-    steps().doing("add the manifest to the backup")
+    steps().failed_to("add the manifest to the backup")
 }

@@ -86,8 +86,8 @@ impl Repository<'_> {
     pub(super) fn run(&self, call: &Call<'_>, read: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
         let _writer = (call.writes && call.unlocks_as.is_none()).then(|| self.locks.count_writer());
         let mut running = self.start(call)?;
-        let mut output = Lines::of(running.0.stdout.take()).doing("read from restic")?;
-        let mut errors = Lines::of(running.0.stderr.take()).doing("read from restic")?;
+        let mut output = Lines::of(running.0.stdout.take()).failed_to("read from restic")?;
+        let mut errors = Lines::of(running.0.stderr.take()).failed_to("read from restic")?;
         let (began, mut messages) = (
             Instant::now(),
             Messages::new(&self.location, call.arguments.first().map_or("", String::as_str)),
@@ -97,18 +97,18 @@ impl Repository<'_> {
         loop {
             self.context.check()?;
             // Asked before the last read, so that no output is lost.
-            let end = running.0.try_wait().doing("wait for restic")?;
-            for line in output.take(end.is_some()).doing("read from restic")? {
+            let end = running.0.try_wait().failed_to("wait for restic")?;
+            for line in output.take(end.is_some()).failed_to("read from restic")? {
                 if is_released {
                     read(&line);
                 } else if line == sandbox::READY {
                     let files = self.location.files.iter().map(|(path, text)| (*path, text.as_bytes()));
-                    let input = sandbox::release(&mut running.0, files).doing("start restic")?;
+                    let input = sandbox::release(&mut running.0, files).failed_to("start restic")?;
                     let _unwanted = call.input.as_ref().map(|taker| taker.send(input));
                     is_released = true;
                 }
             }
-            for line in errors.take(end.is_some()).doing("read from restic")? {
+            for line in errors.take(end.is_some()).failed_to("read from restic")? {
                 let line = String::from_utf8_lossy(&line);
                 call.errors.inspect(|note| note(&line));
                 if messages.add(&line, began.elapsed()) {
@@ -154,7 +154,7 @@ impl Repository<'_> {
         });
         command.envs(self.location.environment.iter().cloned()).env("RESTIC_PROGRESS_FPS", "2");
         command.args(&call.arguments).args((!call.writes).then_some("--no-lock"));
-        command.spawn().map(Running).doing("start restic")
+        command.spawn().map(Running).failed_to("start restic")
     }
 }
 

@@ -124,7 +124,7 @@ impl Repository<'_> {
                     salvage.arguments.push(id.clone());
                     has_packs = true;
                 }
-                (_, Place::Folder(folder)) => set_aside(folder, file).doing("set a damaged file aside")?,
+                (_, Place::Folder(folder)) => set_aside(folder, file).failed_to("set a damaged file aside")?,
                 (_, Place::Web(_) | Place::Ssh(_)) => {
                     let (folder, id) = file.place();
                     let advice = format!(

@@ -39,7 +39,7 @@ impl Repository<'_> {
     /// Fills an empty draft with the volume in a backup.
     pub(crate) fn restore(&self, backup: &Backup, draft: &Path) -> Result<(), Problem> {
         self.fetch(backup, draft, None)?;
-        records::remove(&draft.join(Manifest::FILE)).doing("remove the manifest")?;
+        records::remove(&draft.join(Manifest::FILE)).failed_to("remove the manifest")?;
         let is_container = backup.stored.manifest.engine == EngineKind::Lxc;
         take_top_files(draft, is_container)?;
         if !is_container {
@@ -57,7 +57,7 @@ impl Repository<'_> {
     /// the path afterwards if the backup does.
     pub(crate) fn restore_path(&self, backup: &Backup, draft: &Path, path: &Path) -> Result<(), Problem> {
         let top = Path::new("/").join(ROOTFS);
-        fs::create_dir(draft.join(ROOTFS)).doing("make the root folder")?;
+        fs::create_dir(draft.join(ROOTFS)).failed_to("make the root folder")?;
         let mut wanted = resolved(Path::new(""), path);
         for _ in 0..=MAX_LINKS {
             let Some(link) = self.first_link(backup, &top.join(&wanted))? else {
@@ -67,7 +67,7 @@ impl Repository<'_> {
             let link = link.strip_prefix(&top).unwrap_or(&link);
             let spot = Root::open(&draft.join(ROOTFS))?.resolve(link);
             let target =
-                spot.and_then(|spot| fs::read_link(&spot.path)).doing("read a link in the backup")?;
+                spot.and_then(|spot| fs::read_link(&spot.path)).failed_to("read a link in the backup")?;
             let rest = wanted.strip_prefix(link).unwrap_or(Path::new(""));
             wanted = resolved(link.parent().unwrap_or(link), &target.join(rest));
         }
@@ -92,7 +92,7 @@ impl Repository<'_> {
             lchown(draft, Some(0), Some(0))?;
             fs::set_permissions(draft, Permissions::from_mode(0o700))
         };
-        close().doing("close the volume")?;
+        close().failed_to("close the volume")?;
         let total = backup.stored.bytes.filter(|_| only.is_none());
         let watch = |written: u64| {
             self.context.report(written.min(total.unwrap_or(written)), total);
@@ -104,7 +104,7 @@ impl Repository<'_> {
         call.arguments.extend(self.help("restore")?.contains("--sparse").then(|| "--sparse".to_owned()));
         let fetched = self.run(&call, &mut |_| {});
         // A link in the backup may have led restic to the draft's own folder.
-        close().doing("close the volume")?;
+        close().failed_to("close the volume")?;
         match fetched {
             Err(Failure { cause: Cause::Full, .. }) => Err(Problem::new(
                 ProblemCode::NoSpace,
@@ -119,9 +119,9 @@ impl Repository<'_> {
 /// there: through a second name, a guest could change its own `launch.json`.
 fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
     let what = "read the restored files";
-    for (count, entry) in fs::read_dir(draft).doing(what)?.enumerate() {
-        let entry = entry.doing(what)?;
-        let (name, found) = (entry.file_name(), entry.metadata().doing(what)?);
+    for (count, entry) in fs::read_dir(draft).failed_to(what)?.enumerate() {
+        let entry = entry.failed_to(what)?;
+        let (name, found) = (entry.file_name(), entry.metadata().failed_to(what)?);
         if is_container && name == ROOTFS && found.is_dir() {
             continue;
         }
@@ -134,8 +134,8 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
             let name = quoted(name.to_string_lossy().escape_debug());
             return Err(invalid(format!("the backup holds {name}, which no volume has")));
         }
-        lchown(entry.path(), Some(0), Some(0)).doing(what)?;
-        fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).doing(what)?;
+        lchown(entry.path(), Some(0), Some(0)).failed_to(what)?;
+        fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).failed_to(what)?;
     }
     Ok(())
 }

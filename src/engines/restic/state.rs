@@ -32,7 +32,7 @@ impl Repository<'_> {
         interrupt: impl FnOnce(),
     ) -> Result<(), Problem> {
         let (mut state, mut heading) = (BufReader::with_capacity(MAX_BODY, state), String::new());
-        state.by_ref().take(MAX_HEADING_BYTES).read_line(&mut heading).doing("receive the state")?;
+        state.by_ref().take(MAX_HEADING_BYTES).read_line(&mut heading).failed_to("receive the state")?;
         let cluster = heading.split_whitespace().next_back().and_then(ClusterId::parse);
         let cluster =
             cluster.ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
@@ -49,7 +49,7 @@ impl Repository<'_> {
             fed.err().map(|_| input)
         };
         thread::scope(|scope| {
-            let feeder = thread::Builder::new().spawn_scoped(scope, feed).doing("start a thread")?;
+            let feeder = thread::Builder::new().spawn_scoped(scope, feed).failed_to("start a thread")?;
             let call = Call::writing(&["backup", "--stdin", "--stdin-filename=state", &host, &tags]);
             let saved = self.run(&Call { input: Some(sender), ..call }, &mut |_| {});
             interrupt();

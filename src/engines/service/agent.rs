@@ -47,13 +47,13 @@ pub(super) fn exec(place: &InstanceDir, exec: &Exec, mut session: &Session) -> R
         let lines = [output, errors].concat();
         session
             .write_all(&Vec::from_iter(lines.split(|byte| *byte == b'\n')).join(&b"\r\n"[..]))
-            .doing(what)?;
+            .failed_to(what)?;
     } else {
-        session.write_all(&output).doing(what)?;
+        session.write_all(&output).failed_to(what)?;
         errors
             .chunks(MAX_BODY)
             .try_for_each(|part| session.send(Frame::Errors(part.to_vec())))
-            .doing(what)?;
+            .failed_to(what)?;
         if input.is_none()
             && session.has_input(Duration::ZERO)
             && matches!(session.receive(), Ok(Frame::Data(_)))
@@ -74,7 +74,7 @@ pub(super) fn exec(place: &InstanceDir, exec: &Exec, mut session: &Session) -> R
 fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
     let mut input = Vec::new();
     loop {
-        match session.receive().doing("read the command's input")? {
+        match session.receive().failed_to("read the command's input")? {
             Frame::Data(bytes) if input.len() + bytes.len() <= MAX_INPUT_BYTES => input.extend(bytes),
             Frame::Data(_) => {
                 return Err(invalid("a virtual machine takes 16 MiB of input; copy a file in first"));

@@ -37,7 +37,7 @@ impl Service {
         }
         let counters =
             counters.get_or_insert_with(AudioCounters::load).as_mut().map_err(|problem| problem.clone())?;
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         let plugged = links.iter().filter(|link| ports::is_server_port(link) && link.is_up);
         let present = (running, Vec::from_iter(plugged.map(|link| link.number)));
         let mut servers =
@@ -53,7 +53,7 @@ impl Service {
                 let outcome = counters
                     .attach(*port)
                     .or_else(|error| if has_gone(&error) { Ok(()) } else { Err(error) });
-                outcome.doing("attach the classifier for audio")?;
+                outcome.failed_to("attach the classifier for audio")?;
             }
             attached.keys().filter(|port| !found.contains_key(port)).for_each(|port| counters.detach(*port));
             (*attached, *matched) = (found, if is_whole { present } else { Default::default() });

@@ -14,14 +14,14 @@ use crate::problem::IoContext;
 
 impl Service {
     pub(super) fn capacity(&self, gateways: &[IpAddr]) -> Result<Capacity, Problem> {
-        let memory = plumbing::proc::memory().doing("read the host's memory")?;
-        let processors = thread::available_parallelism().doing("count the host's processors")?;
+        let memory = plumbing::proc::memory().failed_to("read the host's memory")?;
+        let processors = thread::available_parallelism().failed_to("count the host's processors")?;
         let room = |Space { pool, total_bytes, free_bytes }| PoolRoom { pool, total_bytes, free_bytes };
         Ok(Capacity {
             memory_bytes: memory.total_bytes,
             processors: processors.get().try_into().unwrap_or(u32::MAX),
             pools: self.pools.space().into_iter().map(room).collect(),
-            taken_macs: macs::taken(gateways).doing("list the host's MAC addresses")?,
+            taken_macs: macs::taken(gateways).failed_to("list the host's MAC addresses")?,
         })
     }
 

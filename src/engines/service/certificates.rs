@@ -131,5 +131,5 @@ fn send_key(session: &Session) -> Result<(), Problem> {
     command.args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]);
     let key = session.cancelling(|context| program::run(&mut command, context))?;
     session.accept()?;
-    session.send(Frame::Data(key.into_bytes())).doing("send the key")
+    session.send(Frame::Data(key.into_bytes())).failed_to("send the key")
 }

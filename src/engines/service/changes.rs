@@ -15,7 +15,7 @@ impl Service {
         let (_, volume) = self.container_volume(vps)?;
         let watch = Watch::begin(self.places.of(vps))?;
         session.accept()?;
-        io::copy(&mut session.input(), &mut io::sink()).doing("wait for the end of the watch")?;
+        io::copy(&mut session.input(), &mut io::sink()).failed_to("wait for the end of the watch")?;
         let change = session.cancelling(|context| watch.first_change(&volume, context))?;
         if let Some(change) = &change {
             tracing::info!(%vps, "a server has changed during a command: {change}");

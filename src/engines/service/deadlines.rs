@@ -67,7 +67,7 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
     let not_an_id = || invalid(format!("{} is not a server's id, which has 32 hex digits", quoted(server)));
     let vps = VpsId::parse(server).ok_or_else(not_an_id)?;
     let Some(deadline) = leases::saved_deadline(directory, vps)? else { return Ok(()) };
-    let links = netlink::links().doing("list the host's interfaces")?;
+    let links = netlink::links().failed_to("list the host's interfaces")?;
     let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
     let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
     // Only the service's classifier knows what the gateway has renewed.
@@ -76,10 +76,10 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
     // A classifier that the service has attached meanwhile has the newer deadline.
     let attached =
         classifier.set_first(port, &deadline).and_then(|()| classifier.attach(port, Existing::Keep));
-    attached.doing("give the port the deadline of its lease")?;
+    attached.failed_to("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
     if leases::saved_deadline(directory, vps)?.is_none() {
-        deadline::detach(port).doing("remove the deadline of a port")?;
+        deadline::detach(port).failed_to("remove the deadline of a port")?;
     }
     Ok(())
 }
@@ -99,7 +99,7 @@ impl Deadlines {
         Ok(Self {
             places: places.clone(),
             leases: Arc::clone(leases),
-            program: std::env::current_exe().doing("find this program")?,
+            program: std::env::current_exe().failed_to("find this program")?,
             state: Mutex::new(State {
                 without_script,
                 classifier: saved_classifier(&places.directory),
@@ -156,7 +156,7 @@ impl Deadlines {
         attached.retain(|port, vps| wanted.get(vps).is_none_or(|end| classifier.set(*port, end).is_ok()));
         // A port that `port-up` adds after this is not taken for one that has gone.
         let known = classifier.ports();
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
         let is_done = |port: &u32, vps: &mut VpsId| {
             !present.contains(port) || (!wanted.contains_key(vps) && deadline::detach(*port).is_ok())
@@ -185,7 +185,7 @@ impl Deadlines {
 
     /// Stands in for a classifier that an earlier service could load, and this one cannot.
     fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Deadline>) -> Result<(), Problem> {
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         let expired = wanted.iter().filter(|(_, own)| own.end <= since_boot());
         let found = expired.flat_map(|(vps, _)| ports_of(&self.places.of(*vps), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
@@ -199,7 +199,7 @@ impl Deadlines {
             return Ok(());
         }
         if !self.leases.has_deadline(place.vps) {
-            return records::remove(&path).doing("remove the note of a lease");
+            return records::remove(&path).failed_to("remove the note of a lease");
         }
         let paths = [&self.program, &self.places.directory].map(|path| path.as_os_str().as_encoded_bytes());
         let text = [paths.join(&b'\n'), format!("\n{}\n", place.vps).into_bytes()].concat();
@@ -218,20 +218,20 @@ impl Deadlines {
     fn save_classifier(&self) -> Result<(), Problem> {
         let ids = held(&self.state).classifier.as_ref().map(|classifier| classifier.ids().clone());
         let Some(ids) = ids else { return Ok(()) };
-        let text = serde_json::to_vec(&(leases::boot_id()?, ids)).doing("note the classifier")?;
+        let text = serde_json::to_vec(&(leases::boot_id()?, ids)).failed_to("note the classifier")?;
         records::provide(&self.places.directory.join(CLASSIFIER_FILE), &text)
     }
 
     /// Removes the classifiers of `port-up` and of earlier services where no lease needs them.
     fn detach_released(&self, places: &[InstanceDir]) -> Result<(), Problem> {
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         for place in places {
             let mut state = held(&self.state);
             if self.leases.has_deadline(place.vps) {
                 continue;
             }
             for port in ports_of(place, &links) {
-                deadline::detach(port.number).doing("remove the deadline of a port")?;
+                deadline::detach(port.number).failed_to("remove the deadline of a port")?;
                 state.attached.remove(&port.number);
                 state.classifier.iter_mut().for_each(|classifier| classifier.forget(port.number));
             }

@@ -89,13 +89,13 @@ fn run_with_pipes(
     invocation: &Invocation,
     session: &Session,
 ) -> Result<Ending, Problem> {
-    let pipe = || attach::pipe(invocation).doing("make a pipe");
+    let pipe = || attach::pipe(invocation).failed_to("make a pipe");
     let ((its_input, input), (output, its_output), (errors, its_errors)) = (pipe()?, pipe()?, pipe()?);
     let command = container.attach(invocation, Streams::Pipes([its_input, its_output, its_errors]))?;
     let (outputs, is_over) = ([output.into(), errors.into()], AtomicBool::new(false));
     let pass_input = || input::to_pipe(session, input.into(), &is_over);
     thread::scope(|scope| {
-        thread::Builder::new().spawn_scoped(scope, pass_input).doing("start a thread")?;
+        thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
         let relayed = relay::from_pipes(&command, &outputs, session);
         end(command, relayed, session, &is_over)
     })
@@ -107,14 +107,14 @@ fn run_with_terminal(
     size: TerminalSize,
     session: &Session,
 ) -> Result<Ending, Problem> {
-    let (master, slave) = open_terminal(size).doing("open a terminal")?;
+    let (master, slave) = open_terminal(size).failed_to("open a terminal")?;
     let command = container.attach(invocation, Streams::Terminal(slave.as_fd()))?;
     // `lxc-attach` discards the input that arrives before it has started the command.
     let (command_end, is_over) = (relay::wait_for_start(&command, session), AtomicBool::new(false));
-    release_output(slave).doing("set up the terminal")?;
+    release_output(slave).failed_to("set up the terminal")?;
     let pass_input = || input::to_terminal(session, &master, &is_over);
     thread::scope(|scope| {
-        thread::Builder::new().spawn_scoped(scope, pass_input).doing("start a thread")?;
+        thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
         let relayed = relay::from_terminal(&command, command_end, &master, session);
         end(command, relayed, session, &is_over)
     })
@@ -151,6 +151,6 @@ fn end(
 ) -> Result<Ending, Problem> {
     is_over.store(true, Ordering::SeqCst);
     session.shut_down(Shutdown::Read);
-    relayed.inspect_err(|_| command.hang_up(HANG_UP_GRACE)).doing("relay the command's output")?;
+    relayed.inspect_err(|_| command.hang_up(HANG_UP_GRACE)).failed_to("relay the command's output")?;
     command.finish()
 }

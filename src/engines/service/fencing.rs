@@ -43,7 +43,7 @@ impl FenceAgent {
         let saved = records::read::<(String, Orders)>(&directory.join(FILE)).ok().flatten();
         let saved = saved.filter(|(boot, _)| boot_id().as_ref() == Ok(boot));
         Ok(Self {
-            program: (std::env::current_exe().doing("find this program")?, ProgramFile::own()?),
+            program: (std::env::current_exe().failed_to("find this program")?, ProgramFile::own()?),
             orders: Mutex::new(saved.map(|(_, orders)| (orders, Duration::ZERO))),
             timeouts: Mutex::default(),
         })
@@ -55,8 +55,8 @@ impl FenceAgent {
         command.args(["engines", "--fence-agent", "--directory"]).arg(directory).current_dir("/");
         command.env_clear().env("PATH", program::search_path()).process_group(0);
         let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().doing("start the fence agent")?;
-        thread::Builder::new().spawn(move || child.wait()).map(drop).doing("start a thread")
+            command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().failed_to("start the fence agent")?;
+        thread::Builder::new().spawn(move || child.wait()).map(drop).failed_to("start a thread")
     }
 }
 
@@ -109,7 +109,7 @@ impl Service {
                 tracing::warn!("{problem}");
             }
             let text =
-                boot_id().and_then(|boot| serde_json::to_vec(&(boot, orders)).doing("note the orders"));
+                boot_id().and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
             let _saved_later =
                 text.and_then(|text| records::provide(&self.places.directory.join(FILE), &text));
         }

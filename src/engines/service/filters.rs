@@ -88,7 +88,7 @@ impl Filters {
         let (state, files) = (held(&self.state), PortFiles(&place.folder));
         let old = files.settings().unwrap_or_else(|| Settings::of(definition));
         let new = old.following(definition);
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         // A port gets its VLAN when it is attached, which follows for every port without a bridge.
         for card in &new.cards {
             let has_moved = old.cards.iter().any(|old| old.number == card.number && old.vlan != card.vlan);
@@ -127,7 +127,7 @@ impl Filters {
             self.repair(&state)?;
         }
         drop(state);
-        self.reports(isolation).doing("read what the filters have met")
+        self.reports(isolation).failed_to("read what the filters have met")
     }
 
     fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
@@ -154,7 +154,7 @@ impl Filters {
         if guest(&place).is_none() || files.is_unguarded() {
             return Ok(None);
         }
-        let found = visits::read(&self.table, &place.folder, &settings).doing("read a server's visitors")?;
+        let found = visits::read(&self.table, &place.folder, &settings).failed_to("read a server's visitors")?;
         let phones = Access::of(&held(&self.state).isolation, vps, &settings).phones.to_vec();
         Ok(found.map(|found| PortVisits { phones, ..found }))
     }

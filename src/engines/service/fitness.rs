@@ -116,7 +116,7 @@ fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {
 }
 
 fn check_memory(need: u64) -> Result<(), Problem> {
-    let memory = plumbing::proc::memory().doing("read the host's free memory")?;
+    let memory = plumbing::proc::memory().failed_to("read the host's free memory")?;
     let zfs = fs::read_to_string("/proc/spl/kstat/zfs/arcstats").unwrap_or_default();
     match memory.available_bytes.map(|available| available + spare_cache_bytes(&zfs)) {
         Some(available) if available < need => Err(missing(format!(

@@ -34,7 +34,7 @@ impl Floods {
     pub(super) fn open() -> Result<Self, Problem> {
         let renames = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK);
         Ok(Self {
-            renames: renames.doing("prepare to watch the servers' output")?,
+            renames: renames.failed_to("prepare to watch the servers' output")?,
             watched: Mutex::default(),
         })
     }

@@ -183,7 +183,7 @@ fn restore_mac(place: &InstanceDir, guest: &dyn Guest) -> Result<(), Problem> {
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
 /// `definition`, since a virtual machine keeps the cards that it was started with.
 fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
-    let links = || netlink::links().doing("list the host's interfaces");
+    let links = || netlink::links().failed_to("list the host's interfaces");
     let before = links()?;
     if !is_unplugged(place, guest, &before) {
         return Ok(());

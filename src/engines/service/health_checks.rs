@@ -280,7 +280,7 @@ fn start_command(place: &InstanceDir, line: String) -> Result<Attached, Problem>
     let exec = Exec { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], ..Exec::default() };
     let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
     let null = || {
-        File::options().read(true).write(true).open("/dev/null").map(OwnedFd::from).doing("open /dev/null")
+        File::options().read(true).write(true).open("/dev/null").map(OwnedFd::from).failed_to("open /dev/null")
     };
     container.attach(&invocation, Streams::Pipes([null()?, null()?, null()?]))
 }

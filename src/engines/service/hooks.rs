@@ -67,7 +67,7 @@ impl Service {
             .create(true)
             .append(true)
             .open(place.folder.join(HOOK_STARTED_MARKER))
-            .doing("record the start of the snapshot hook")?;
+            .failed_to("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
         let before = self.run_hook(place, container, (HOOK, &["before".to_owned()]), context);
         let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
@@ -86,7 +86,7 @@ impl Service {
         let ended = container_with_hook(place).map(run).transpose();
         let marker = place.folder.join(HOOK_STARTED_MARKER);
         let noted = if ended.is_ok() { records::remove(&marker) } else { fs::write(marker, "failed") };
-        ended.and(noted.doing("record the end of the snapshot hook"))
+        ended.and(noted.failed_to("record the end of the snapshot hook"))
     }
 
     pub(super) fn run_hook(
@@ -101,7 +101,7 @@ impl Service {
         let exec = Exec { command: [&[path.to_owned()], arguments].concat(), ..Exec::default() };
         let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
         let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
-        let (mut output, streams) = HookOutput::new(&invocation).doing("make a pipe")?;
+        let (mut output, streams) = HookOutput::new(&invocation).failed_to("make a pipe")?;
         let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
         let failure = |what: String, output: &HookOutput| {
             failed(format!("the {name} `{called}` {what}{}", output.keep(place, &called)))

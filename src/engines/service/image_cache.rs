@@ -44,11 +44,11 @@ impl Service {
         match store.draft_from_image(vps, image.snapshot(), context) {
             Err(problem) if problem.code == ProblemCode::Missing => {}
             Err(problem) => return Err(problem),
-            Ok(draft) => return record_use(&record).map(|_| draft).doing("record the use of an image"),
+            Ok(draft) => return record_use(&record).map(|_| draft).failed_to("record the use of an image"),
         }
         self.store_image(image, pool, context, |draft| {
             base.unpack(draft, context)?;
-            record_use(&record).and_then(|file| file.sync_all()).doing("record the use of an image")
+            record_use(&record).and_then(|file| file.sync_all()).failed_to("record the use of an image")
         })?;
         self.evict_cached_images(pool, MAX_ENTRIES);
         store.draft_from_image(vps, image.snapshot(), context)
@@ -125,7 +125,7 @@ impl Service {
         // A pool that is no longer mounted would look as if the snapshot were gone.
         self.free_bytes(pool)?;
         self.pools.get(pool)?.remove_snapshot(id, point)?;
-        fs::remove_file(self.cache_records(pool).join(image.to_string())).doing("remove a record")?;
+        fs::remove_file(self.cache_records(pool).join(image.to_string())).failed_to("remove a record")?;
         Ok(true)
     }
 

@@ -65,7 +65,7 @@ impl Service {
                 self.store_image(image, pool, context, |draft| iso::import(file, draft, context))?;
             }
             return Ok(EngineResponse::Bytes(
-                open_iso(store.as_ref(), image)?.metadata().doing("read the ISO")?.len(),
+                open_iso(store.as_ref(), image)?.metadata().failed_to("read the ISO")?.len(),
             ));
         }
         let server = ServerSource::parse(source);
@@ -99,7 +99,7 @@ impl Service {
         if store.kind().engine() == EngineKind::Qemu {
             let mut file = io::BufReader::with_capacity(MAX_BODY, open_iso(store.as_ref(), image)?);
             session.accept()?;
-            return io::copy(&mut file, &mut { session }).map(drop).doing("send the ISO");
+            return io::copy(&mut file, &mut { session }).map(drop).failed_to("send the ISO");
         }
         let copy = self.open_image(image, pool, &context)?;
         session.accept()?;
@@ -114,7 +114,7 @@ impl Service {
         if has_image(store.as_ref(), image)? {
             drop(lock);
             // The data is read to its end, so that the sender sees no broken connection.
-            return io::copy(&mut session.input(), &mut io::sink()).map(drop).doing("receive the image");
+            return io::copy(&mut session.input(), &mut io::sink()).map(drop).failed_to("receive the image");
         }
         if store.kind().engine() == EngineKind::Qemu {
             return self.store_image(image, pool, &context, |draft| iso::receive(session.input(), draft));
@@ -211,7 +211,7 @@ impl Service {
 fn open_iso(store: &dyn VolumeStore, image: ImageId) -> Result<File, Problem> {
     let ((id, point), file) = (image.snapshot(), OnceCell::new());
     store.read_snapshot(id, point, &|folder| {
-        file.get_or_init(|| records::open_regular_file(&folder.join(ISO)).doing("read the ISO"));
+        file.get_or_init(|| records::open_regular_file(&folder.join(ISO)).failed_to("read the ISO"));
         Ok(())
     })?;
     file.into_inner().unwrap_or_else(|| Err(missing("the pool does not have the ISO")))

@@ -91,7 +91,7 @@ struct ExpiryTimes {
 }
 
 pub(super) fn boot_id() -> Result<String, Problem> {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id").doing("read the boot's id")
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").failed_to("read the boot's id")
 }
 
 /// The deadline of a server's ports as it is on disk; `None` if they have none.

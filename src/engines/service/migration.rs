@@ -46,8 +46,8 @@ impl Service {
         match request {
             MigrationSession::Describe(vps) => {
                 let json =
-                    serde_json::to_vec(&self.describe_machine(vps)?.0).doing("describe the machine")?;
-                session.accept().and_then(|()| session.write_all(&json).doing("describe the machine"))
+                    serde_json::to_vec(&self.describe_machine(vps)?.0).failed_to("describe the machine")?;
+                session.accept().and_then(|()| session.write_all(&json).failed_to("describe the machine"))
             }
             MigrationSession::Send(fence) => self.send_machine(fence, session),
             MigrationSession::Receive(fence, definition) => self.receive_machine(fence, &definition, session),

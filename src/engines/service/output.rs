@@ -24,7 +24,7 @@ impl Service {
             let has_folder = folder.exists();
             let is_wiped = !has_folder && (had_folder || self.fences.is_wiped(vps));
             had_folder = has_folder;
-            reader.copy_new(&mut out).and_then(|()| out.flush()).doing("send the server's output")?;
+            reader.copy_new(&mut out).and_then(|()| out.flush()).failed_to("send the server's output")?;
             if !follows || is_wiped || session.wait_for_cut(CUT_CHECK_INTERVAL) {
                 return Ok(());
             }

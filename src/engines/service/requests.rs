@@ -279,7 +279,7 @@ impl Service {
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
-        fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+        fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
         self.shutdown.allow_start()?;
         self.deadlines.prepare(&place)?;
         self.floods.watch(&place);
@@ -287,7 +287,7 @@ impl Service {
         health::record_bridges(&place, None)?;
         let _starting = self.filters.prepare(&place, definition)?;
         let began = since_boot();
-        records::remove(&place.folder.join(lxc::log::FILE)).doing("remove the log of the last run")?;
+        records::remove(&place.folder.join(lxc::log::FILE)).failed_to("remove the log of the last run")?;
         let started = start();
         if !is_test_boot(&place) {
             self.runs.record_start(&place, began);

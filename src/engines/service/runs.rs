@@ -91,7 +91,7 @@ impl Runs {
             (its_boot == boot).then(|| (place.vps, Entry { history, ..Entry::default() }))
         };
         let table = Mutex::new(places.all().into_iter().filter_map(saved).collect());
-        let ends = epoll::create(epoll::CreateFlags::CLOEXEC).doing("prepare to watch the servers")?;
+        let ends = epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
         Ok(Self { boot, table, ends, oom_kills: Mutex::new(OomKills::open()) })
     }
 
@@ -241,7 +241,7 @@ impl Runs {
         });
         let once = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
         let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
-            .doing("watch a process");
+            .failed_to("watch a process");
         if watched.is_ok() && engine == EngineKind::Qemu {
             let follower = machines::follow(Arc::clone(self), place.clone(), (guest, run));
             watched = follower.map(|follower| self.edit(place.vps, |entry| entry.follower = Some(follower)));

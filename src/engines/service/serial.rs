@@ -25,13 +25,13 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
     let line = Line::open(place)?;
-    line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).doing("open the serial console")?;
-    line.socket.set_read_timeout(Some(SILENCE)).doing("open the serial console")?;
+    line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).failed_to("open the serial console")?;
+    line.socket.set_read_timeout(Some(SILENCE)).failed_to("open the serial console")?;
     session.accept()?;
-    session.send(Frame::Errors(GREETING.to_vec())).doing("send the console's output")?;
+    session.send(Frame::Errors(GREETING.to_vec())).failed_to("send the console's output")?;
     thread::scope(|scope| {
         let typing = thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
-        let (typing, mut part) = (typing.doing("start a thread")?, [0; 4_096]);
+        let (typing, mut part) = (typing.failed_to("start a thread")?, [0; 4_096]);
         loop {
             let count = match (&line.socket).read(&mut part) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => continue,

@@ -82,7 +82,7 @@ impl Session {
                 // A user may type nothing, or read nothing, for hours.
                 .and_then(|()| self.socket.set_read_timeout(None))
                 .and_then(|()| self.socket.set_write_timeout(None))
-                .doing("accept the session")?;
+                .failed_to("accept the session")?;
         }
         Ok(())
     }
@@ -149,7 +149,7 @@ impl Session {
             }
         };
         thread::scope(|scope| {
-            thread::Builder::new().spawn_scoped(scope, watch).doing("start a thread")?;
+            thread::Builder::new().spawn_scoped(scope, watch).failed_to("start a thread")?;
             let _ends_the_watch = done;
             work(context)
         })

@@ -31,7 +31,7 @@ impl Shutdown {
         let (path, boot) = (directory.join(FILE), boot_id()?);
         let has_begun = fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
         if !has_begun {
-            records::remove(&path).doing("remove the note of a shutdown")?;
+            records::remove(&path).failed_to("remove the note of a shutdown")?;
         }
         Ok(Self { path, has_begun: AtomicBool::new(has_begun) })
     }

@@ -65,7 +65,7 @@ impl Service {
         thread::scope(|scope| {
             // Sending has its own thread, so that a host that does not read keeps no socket open.
             let send = move || waiting.iter().try_for_each(|frame| session.send(frame));
-            thread::Builder::new().spawn_scoped(scope, send).doing("start a thread")?;
+            thread::Builder::new().spawn_scoped(scope, send).failed_to("start a thread")?;
             let buffer = vec![0; MAX_DATAGRAM];
             Relay { listeners: BTreeMap::new(), to_host, buffer, mute: BTreeMap::new() }.run(self, session)
         })
@@ -127,7 +127,7 @@ impl Relay {
         }
         match poll(&mut watched, Some(&Timespec::try_from(patience).unwrap_or_default())) {
             Ok(0) | Err(Errno::INTR) => return Ok(()),
-            other => other.doing("wait for reports")?,
+            other => other.failed_to("wait for reports")?,
         };
         let ready: Vec<bool> = watched.iter().map(|file| !file.revents().is_empty()).collect();
         let mut ready = ready.as_chunks().0.iter();

@@ -55,7 +55,7 @@ impl Service {
         let (draft_id, folder) =
             (id.unwrap_or(VpsId::new(random)), self.places.directory.join(RECORDS_FOLDER));
         let record = folder.join(format!("{draft_id}.json"));
-        fs::create_dir_all(&folder).doing("make the folder for the records of temporary drafts")?;
+        fs::create_dir_all(&folder).failed_to("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
         // The guard exists before the draft, so that a half-made draft is wiped too.
         let mut copy = SnapshotFolder { store, draft_id, record, path: PathBuf::new() };
@@ -99,7 +99,7 @@ impl Drop for SnapshotFolder {
 
 /// Wipes a draft, and then removes its record. After a failure the next service tries again.
 fn wipe_draft(store: &dyn VolumeStore, draft_id: VpsId, record: &Path) {
-    if let Err(problem) = store.wipe(draft_id).and_then(|()| records::remove(record).doing("remove a record"))
+    if let Err(problem) = store.wipe(draft_id).and_then(|()| records::remove(record).failed_to("remove a record"))
     {
         tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}");
     }

@@ -43,7 +43,7 @@ pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
 
 pub(super) fn end_test_boot(place: &InstanceDir) -> Result<(), Problem> {
     guest(place).map_or(Ok(()), |guest| guest.kill())?;
-    records::remove(&place.folder.join(TEST_BOOT_MARKER)).doing("end a trial")
+    records::remove(&place.folder.join(TEST_BOOT_MARKER)).failed_to("end a trial")
 }
 
 impl Service {
@@ -64,7 +64,7 @@ impl Service {
         let order = definition.test_call.take();
         let marked = fs::create_dir_all(&place.folder)
             .and_then(|()| fs::write(place.folder.join(TEST_BOOT_MARKER), ""));
-        let booted = marked.doing("mark a trial").and_then(|()| self.boot(fence, &definition));
+        let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(fence, &definition));
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&place, guest.as_ref(), &definition, context));

@@ -109,5 +109,5 @@ fn call_echo(way: &Way, port: u16, account: &EchoAccount) -> Result<TestCall, Pr
         password: &account.password.0,
         echo_number: &account.echo_number,
     };
-    way.enter(|| call(&caller))?.doing("make the test call")
+    way.enter(|| call(&caller))?.failed_to("make the test call")
 }

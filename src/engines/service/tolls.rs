@@ -64,7 +64,7 @@ fn tell_carriers(
 ) -> Result<(), Problem> {
     let files = PortFiles(&place.folder);
     let Some(settings) = files.settings().filter(|_| !requests.is_empty()) else { return Ok(()) };
-    let links = netlink::links().doing("list the host's interfaces")?;
+    let links = netlink::links().failed_to("list the host's interfaces")?;
     for address in definition.addresses() {
         let own = requests.iter().filter(|request| request.own.ip() == address.address.addr());
         let packets = Vec::from_iter(own.filter_map(|own| wake::datagram(own.own, own.peer, &own.text)));

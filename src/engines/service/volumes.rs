@@ -112,7 +112,7 @@ impl Service {
         self.runs.forget(&place);
         clean_up(&place);
         self.places.update_dhcp(&place);
-        records::remove(&place.folder).doing("remove the server's definition")?;
+        records::remove(&place.folder).failed_to("remove the server's definition")?;
         give_up(record)?;
         self.meters.forget(vps);
         self.leases.forget_if_expired(vps);

@@ -20,7 +20,7 @@ use crate::problem::IoContext;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn start(places: InstanceDirs, leases: Arc<Leases>, runs: Arc<Runs>) -> Result<(), Problem> {
-    Builder::new().spawn(move || watch(&places, &leases, &runs)).map(drop).doing("start the watchdog")
+    Builder::new().spawn(move || watch(&places, &leases, &runs)).map(drop).failed_to("start the watchdog")
 }
 
 fn watch(places: &InstanceDirs, leases: &Leases, runs: &Runs) {

@@ -11,7 +11,7 @@ use crate::problem::{IoContext, failed};
 
 impl Incoming for BufReader<PipeReader> {
     fn approve(&mut self) -> Result<(), Problem> {
-        io::copy(self, &mut io::sink()).map(drop).doing("read the snapshot")
+        io::copy(self, &mut io::sink()).map(drop).failed_to("read the snapshot")
     }
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn copy_snapshot(
     let header = StreamHeader { vps, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
     to.remove_snapshot(vps, point)?;
     let _guard = to.inbox().admit(vps, point, true, context)?;
-    let (reader, mut writer) = io::pipe().doing("make a pipe")?;
+    let (reader, mut writer) = io::pipe().failed_to("make a pipe")?;
     thread::scope(|scope| {
         let sending = scope.spawn(move || from.send(&header, &mut writer, context));
         let received = to.receive(&header, &mut BufReader::new(reader), context);

@@ -128,7 +128,7 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
         Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
             return Err(invalid(format!("{name} is in use; `lsblk` shows by what")));
         }
-        opened => drop(opened.doing(format_args!("open {name}"))?),
+        opened => drop(opened.failed_to(format_args!("open {name}"))?),
     }
     let mut list = command("wipefs");
     list.args(["--no-act", "--noheadings", "--output", "TYPE", path]);

@@ -31,7 +31,7 @@ fn file_of(home: &Path, vps: VpsId, point: Option<PointId>) -> PathBuf {
 
 /// A manifest as people read it.
 pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
-    let mut bytes = serde_json::to_vec_pretty(manifest).doing("write a manifest")?;
+    let mut bytes = serde_json::to_vec_pretty(manifest).failed_to("write a manifest")?;
     bytes.push(b'\n');
     if Manifest::MAX_BYTES < bytes.len() {
         return Err(invalid(format!("the manifest of {} is larger than 64 KiB", manifest.id)));
@@ -54,11 +54,11 @@ fn write_with(
     provide: fn(&Path, &[u8]) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     // The pool's disk may not be mounted. Make no pool in the bare mount point.
-    fs::metadata(home.join("spools")).doing(format_args!("find the pool in {}", home.display()))?;
+    fs::metadata(home.join("spools")).failed_to(format_args!("find the pool in {}", home.display()))?;
     let file = file_of(home, manifest.id, manifest.point);
     files::make_folder(&folder_of(home, manifest.id))?;
     provide(&file, &encode(manifest)?)?;
-    File::open(&file).and_then(|file| file.set_modified(SystemTime::now())).doing("touch a manifest")
+    File::open(&file).and_then(|file| file.set_modified(SystemTime::now())).failed_to("touch a manifest")
 }
 
 /// The manifest of a volume or a snapshot, if it can be read and describes that data.

@@ -55,7 +55,7 @@ impl GuestFiles {
 
     /// `on_volume` is any path on the file system of the container's volume.
     pub(crate) fn open(root: &Path, on_volume: &Path) -> Result<Self, Problem> {
-        let volume_device = fs::metadata(on_volume).doing("find the server's volume")?.dev();
+        let volume_device = fs::metadata(on_volume).failed_to("find the server's volume")?.dev();
         Ok(Self { root: Root::open(root)?, volume_device })
     }
 

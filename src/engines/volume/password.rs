@@ -95,8 +95,8 @@ fn crypt(Password(password): &Password, salt: &str, context: &CallContext) -> Re
         return Err(missing(lack));
     }
     // The password is passed in a file in memory, since arguments are visible to every user.
-    let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).doing("hash the password")?);
-    writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).doing("hash the password")?;
+    let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).failed_to("hash the password")?);
+    writeln!(input, "{salt}\n{password}").and_then(|()| input.rewind()).failed_to("hash the password")?;
     let path = format!("/proc/{}/fd/{}", std::process::id(), std::os::fd::AsRawFd::as_raw_fd(&input));
     program::run(program::command("sh").args(["-c", CRYPT_SCRIPT, &path]), context)
 }

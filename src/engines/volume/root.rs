@@ -59,13 +59,13 @@ impl Access {
 
 impl Root {
     pub(crate) fn create(path: &Path) -> Result<Self, Problem> {
-        fs::create_dir(path).and_then(|()| Access::root(0o755).apply(path)).doing("make the root folder")?;
+        fs::create_dir(path).and_then(|()| Access::root(0o755).apply(path)).failed_to("make the root folder")?;
         Self::open(path)
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, Problem> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        rustix::fs::open(path, flags, Mode::empty()).map(Self).doing("open the volume's root folder")
+        rustix::fs::open(path, flags, Mode::empty()).map(Self).failed_to("open the volume's root folder")
     }
 
     pub(crate) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
@@ -160,7 +160,7 @@ impl Root {
 
     /// Writes a text file whose contents come from the service, not from the image.
     pub(crate) fn write_text(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
-        self.write(Path::new(path), access, text.as_bytes()).map(drop).doing(format_args!("write /{path}"))
+        self.write(Path::new(path), access, text.as_bytes()).map(drop).failed_to(format_args!("write /{path}"))
     }
 
     /// Reads a small text file, with its owner and mode; `None`: there is no such file.
@@ -174,7 +174,7 @@ impl Root {
         };
         match read() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            other => other.map(Some).doing(format_args!("read /{path} of the image")),
+            other => other.map(Some).failed_to(format_args!("read /{path} of the image")),
         }
     }
 }

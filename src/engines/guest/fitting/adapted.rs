@@ -32,7 +32,7 @@ pub(crate) fn list_adapted_files(volume: &Path, lines: Vec<String>) -> Result<()
     let text = sorted.into_iter().take(MAX_LINES).map(|(_, line)| line + "\n").collect();
     ConfigFiles::open(volume)?
         .write(FILE, &Entry::text(text), 0o600)
-        .doing("list the files that were changed")
+        .failed_to("list the files that were changed")
 }
 
 pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {

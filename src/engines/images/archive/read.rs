@@ -49,7 +49,7 @@ impl<'a> Incoming<'a> {
         if !matches!(magic, [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
             return Err(invalid("the data is not a .tar.zst; give a file from `palisade server export`"));
         }
-        let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).doing("start zstd")?);
+        let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).failed_to("start zstd")?);
         let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
         let mut archive = Reader::new(plain, Ending::Marked);
         Ok(Self { manifest: read_manifest(&mut archive)?, archive })
@@ -91,7 +91,7 @@ impl<'a> Incoming<'a> {
         if !has_root_files || !draft.join(launch::FILE).exists() {
             return Err(invalid(format!("the archive lacks launch.json or the files in rootfs; {REPACK}")));
         }
-        let launch = fs::read(draft.join(launch::FILE)).doing("read launch.json")?;
+        let launch = fs::read(draft.join(launch::FILE)).failed_to("read launch.json")?;
         let launch: Launch = serde_json::from_str(&text_of(launch::FILE, &launch)?)
             .map_err(|error| invalid(format!("the archive's launch.json is damaged: {error}")))?;
         unpacker.finish(&root)?;

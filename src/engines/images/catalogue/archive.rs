@@ -49,12 +49,12 @@ impl Archive {
                 other => other?,
             }
         }
-        Ok(Self { system, file: File::open(&path).doing("open the template's archive")? })
+        Ok(Self { system, file: File::open(&path).failed_to("open the template's archive")? })
     }
 
     /// A number that changes whenever [`Self::unpack`] would write other files.
     pub(in crate::images) fn fingerprint(&self) -> Result<u64, Problem> {
-        let found = self.file.metadata().doing("examine the template's archive")?;
+        let found = self.file.metadata().failed_to("examine the template's archive")?;
         let mut hasher = DefaultHasher::new();
         (found.len(), found.modified().ok(), env!("CARGO_PKG_VERSION")).hash(&mut hasher);
         (self.system, BASE_FILES, MASKED_UNITS).hash(&mut hasher);
@@ -86,11 +86,11 @@ fn refresh(system: &System, archive: &Path, cache: &Path, context: &CallContext)
         return Ok(());
     }
     background::run(Priority::Background, || bootstrap(system, archive, &cache.join("building"), context))?;
-    remove_earlier_archives(system, archive, cache).doing("remove the template's earlier archives")
+    remove_earlier_archives(system, archive, cache).failed_to("remove the template's earlier archives")
 }
 
 fn bootstrap(system: &System, archive: &Path, scratch: &Path, context: &CallContext) -> Result<(), Problem> {
-    records::remove(scratch).and_then(|()| fs::create_dir(scratch)).doing("make room for the template")?;
+    records::remove(scratch).and_then(|()| fs::create_dir(scratch)).failed_to("make room for the template")?;
     let draft = scratch.join("draft.tar");
     // The build has its own namespaces, so that its mounts and processes end with it.
     let mut command = program::command("unshare");
@@ -99,9 +99,9 @@ fn bootstrap(system: &System, archive: &Path, scratch: &Path, context: &CallCont
     command.arg(system.release()).arg(system.package_list()).arg(&draft);
     let built = program::run(&mut command, context).and_then(|_| {
         let kept = File::open(&draft).and_then(|file| file.sync_all());
-        kept.and_then(|()| fs::rename(&draft, archive)).doing("keep the template's archive")
+        kept.and_then(|()| fs::rename(&draft, archive)).failed_to("keep the template's archive")
     });
-    built.and(records::remove(scratch).doing("remove what built the template"))
+    built.and(records::remove(scratch).failed_to("remove what built the template"))
 }
 
 /// Removes the system's archives of other releases and versions, such as `debian.tar`.

@@ -67,7 +67,7 @@ impl System {
     /// Turns the freshly unpacked packages into the template.
     pub(super) fn configure(&self, root: &Root) -> Result<Launch, Problem> {
         mask_units(root)?;
-        root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK)).doing("disable sshd")?;
+        root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK)).failed_to("disable sshd")?;
         for (path, mode, text) in BASE_FILES.iter().chain(self.files) {
             // A file that replaces a packaged file keeps that file's owner and mode.
             let access = root.read_text(path)?.map_or(Access::root(*mode), |(_, packaged)| packaged);
@@ -83,7 +83,7 @@ pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem
         return Ok(());
     }
     let unit = Path::new("/lib/systemd/system/ssh.service");
-    root.link(&Path::new(UNIT_FOLDER).join(SSHD_LINK), Access::root(0o777), unit).doing("enable sshd")
+    root.link(&Path::new(UNIT_FOLDER).join(SSHD_LINK), Access::root(0o777), unit).failed_to("enable sshd")
 }
 
 /// The host's own release if it runs Debian, since the host has that release's keys.

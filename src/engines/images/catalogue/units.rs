@@ -43,7 +43,7 @@ pub(in crate::images) fn mask_units(root: &Root) -> Result<(), Problem> {
     let paths = MASKED_UNITS.iter().map(|unit| Path::new(UNIT_FOLDER).join(unit));
     paths.filter(|path| root.find(path, OFlags::NOFOLLOW).is_err()).try_for_each(|path| {
         root.link(&path, Access::root(0o777), Path::new("/dev/null"))
-            .doing(format_args!("mask the unit /{}", path.display()))
+            .failed_to(format_args!("mask the unit /{}", path.display()))
     })
 }
 

@@ -33,8 +33,8 @@ pub(crate) struct Kernel {
 
 impl Kernel {
     pub(crate) fn read(table: &Table) -> Result<Self, Problem> {
-        let chains = nftables::chains(&table.name).doing("list the filters of the ports")?;
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let chains = nftables::chains(&table.name).failed_to("list the filters of the ports")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         Ok(Self { table: table.name.clone(), chains, links })
     }
 

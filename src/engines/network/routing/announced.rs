@@ -42,7 +42,7 @@ impl Announced {
         }
         let mut lines = Vec::new();
         if self.0.take().is_none_or(|(last, _)| last.keys().ne(wanted.keys())) {
-            let present = BTreeSet::from_iter(netlink::destinations(TABLE).doing("read the host's routes")?);
+            let present = BTreeSet::from_iter(netlink::destinations(TABLE).failed_to("read the host's routes")?);
             lines.extend(
                 present
                     .iter()

@@ -34,7 +34,7 @@ impl Routes {
         links: &[Link],
     ) -> Result<(), Problem> {
         let wanted = routing.map(|routing| to_servers(routing, underlay, links)).unwrap_or_default();
-        let present = BTreeSet::from_iter(netlink::destinations(SERVERS).doing("read the host's routes")?);
+        let present = BTreeSet::from_iter(netlink::destinations(SERVERS).failed_to("read the host's routes")?);
         let written = std::mem::take(&mut self.0);
         let new = wanted.iter().filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
         let mut lines =

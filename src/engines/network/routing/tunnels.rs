@@ -49,7 +49,7 @@ pub(super) struct Underlay {
 
 impl Underlay {
     pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
-        let present = netlink::addresses().doing("list the host's addresses")?;
+        let present = netlink::addresses().failed_to("list the host's addresses")?;
         let here = |address: IpAddr| present.iter().find(|own| own.net.addr() == address);
         let own =
             routing.peers.iter().find_map(|(host, address)| (*host == routing.host).then_some(*address));
@@ -205,8 +205,8 @@ pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
     let Ok(socket) = UdpSocket::bind((tunnel_address(routing.host), 0)) else {
         return Ok(peers.into_keys().collect());
     };
-    socket.set_nonblocking(true).doing("ask through the tunnel")?;
-    let known = netlink::neighbours().doing("list the host's neighbours")?;
+    socket.set_nonblocking(true).failed_to("ask through the tunnel")?;
+    let known = netlink::neighbours().failed_to("list the host's neighbours")?;
     peers.keys().for_each(|host| drop(socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT))));
     Ok(peers
         .into_keys()

@@ -76,20 +76,20 @@ impl KeyPair {
         let mut private = [0; 32];
         getrandom::fill(&mut private)
             .map_err(|error| io::Error::other(error.to_string()))
-            .doing("make a key")?;
+            .failed_to("make a key")?;
         // The kernel keeps a key with these bits (RFC 7748). It takes the same key without them for
         // a new one, and ends all sessions.
         private[0] &= 0b1111_1000;
         private[31] &= 0b0111_1111;
         private[31] |= 0b0100_0000;
-        let (input, mut writer) = io::pipe().doing("make a key")?;
-        writeln!(writer, "{}", BASE64.encode(&private)).doing("make a key")?;
+        let (input, mut writer) = io::pipe().failed_to("make a key")?;
+        writeln!(writer, "{}", BASE64.encode(&private)).failed_to("make a key")?;
         drop(writer);
         let printed =
             program::run(program::command("wg").arg("pubkey").stdin(input), &CallContext::default())?;
         let bytes = BASE64.decode(printed.trim().as_bytes()).unwrap_or_default();
         let public =
-            <[u8; 32]>::try_from(bytes.as_slice()).map_err(io::Error::other).doing("read a new key")?;
+            <[u8; 32]>::try_from(bytes.as_slice()).map_err(io::Error::other).failed_to("read a new key")?;
         Ok(Self { key: TunnelKey { generation, public }, private })
     }
 
@@ -211,8 +211,8 @@ pub(super) fn ask(
             continue;
         };
         let Ok(socket) = UdpSocket::bind((probe_address(lane, underlay.host), 0)) else { continue };
-        socket.set_nonblocking(true).doing("ask through WireGuard")?;
-        let known = netlink::neighbours_on(link.number).doing("list the host's neighbours")?;
+        socket.set_nonblocking(true).failed_to("ask through WireGuard")?;
+        let known = netlink::neighbours_on(link.number).failed_to("list the host's neighbours")?;
         for peer in &layout.peers {
             let address = probe_address(lane, peer.host);
             let _shows_as_no_answer = socket.send_to(&[], (address, DISCARD_PORT));
@@ -333,7 +333,7 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
         for (to, lane) in &wanted {
             lines.push(format!("route replace {to} dev {}{limit} table {table}", device(*lane)));
         }
-        let present = netlink::destinations(table).doing("read the host's routes")?;
+        let present = netlink::destinations(table).failed_to("read the host's routes")?;
         let others = present.into_iter().filter(|to| !wanted.contains_key(to));
         lines.extend(others.map(|to| format!("route delete {to} table {table}")));
     }

@@ -88,7 +88,7 @@ fn alias(port: &str) -> String {
 fn furnish_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<(), Problem> {
     // A closed connection must not keep one of the gateway's few ports.
     for (name, value) in [("tcp_max_tw_buckets", "0"), ("tcp_orphan_retries", "1")] {
-        fs::write(format!("/proc/sys/net/ipv4/{name}"), value).doing("set up a network")?;
+        fs::write(format!("/proc/sys/net/ipv4/{name}"), value).failed_to("set up a network")?;
     }
     let has_ipv6 = allow_ipv6();
     let host = std::process::id();
@@ -176,7 +176,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
 pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
     let mut command = program::command("unshare");
     command.args(["--net", "sh", "-c", "echo; read -r _"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut holder = command.spawn().doing("start unshare")?;
+    let mut holder = command.spawn().failed_to("start unshare")?;
     let open = |holder: &mut Child| {
         // The line proves that the process has left the host's network.
         BufReader::new(holder.stdout.take()?).lines().next()?.ok()?;

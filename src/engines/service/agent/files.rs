@@ -117,7 +117,7 @@ pub(in crate::service) fn download(
             if part.is_empty() {
                 return Ok(());
             }
-            session.write_all(&part).doing("send the file")?;
+            session.write_all(&part).failed_to("send the file")?;
         }
     })
 }
@@ -132,7 +132,7 @@ pub(in crate::service) fn upload(
     copy.with_file(&copy.data_file(), "wb", |handle| {
         loop {
             let mut part = Vec::new();
-            if (&mut input).take(PART_BYTES).read_to_end(&mut part).doing("receive the file")? == 0 {
+            if (&mut input).take(PART_BYTES).read_to_end(&mut part).failed_to("receive the file")? == 0 {
                 return Ok(());
             }
             let written = copy

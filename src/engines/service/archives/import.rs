@@ -156,7 +156,7 @@ impl Service {
             None
         };
         thread::scope(|scope| {
-            let watcher = thread::Builder::new().spawn_scoped(scope, watch).doing("start a thread")?;
+            let watcher = thread::Builder::new().spawn_scoped(scope, watch).failed_to("start a thread")?;
             let result = work(context);
             drop(done);
             result.map_err(|problem| watcher.join().ok().flatten().unwrap_or(problem))

@@ -32,7 +32,7 @@ pub(super) struct Removal<'a> {
 impl Service {
     pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
         let folder = self.places.directory.join(RECORDS_FOLDER);
-        fs::create_dir_all(&folder).doing("make the folder for the records of archives")?;
+        fs::create_dir_all(&folder).failed_to("make the folder for the records of archives")?;
         let record = folder.join(format!("{}-{}.json", leftover.vps, leftover.point.unwrap_or_default()));
         records::write(&record, &leftover).map(|()| Removal { service: self, record })
     }
@@ -57,7 +57,7 @@ impl Service {
                 None => {}
             }
         }
-        records::remove(record).doing("remove a record")
+        records::remove(record).failed_to("remove a record")
     }
 }
 

@@ -47,13 +47,13 @@ impl Service {
             }
             let arrival = staged.apply(&volume)?;
             let synced = File::open(&volume).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
-            synced.doing(format_args!("write to the pool {pool}")).map(|()| arrival)
+            synced.failed_to(format_args!("write to the pool {pool}")).map(|()| arrival)
         })?;
         send_arrival(&arrival, session)
     }
 }
 
 pub(super) fn send_arrival(arrival: &Arrival, session: &Session) -> Result<(), Problem> {
-    let json = serde_json::to_vec(arrival).doing("list the changes")?;
-    session.send(Frame::Data(json)).doing("send the list of changes")
+    let json = serde_json::to_vec(arrival).failed_to("list the changes")?;
+    session.send(Frame::Data(json)).failed_to("send the list of changes")
 }

@@ -59,28 +59,28 @@ pub(super) fn send(files: &GuestFiles, request: &GuestPath, session: &Session) -
         let archive = ManuallyDrop::new(Builder::new(&mut out));
         Packer { files, top_path: path, top_name, archive }.pack(&top)?;
     } else {
-        FixedLength::open(&top).and_then(|mut file| io::copy(&mut file, &mut out)).doing(&copy)?;
+        FixedLength::open(&top).and_then(|mut file| io::copy(&mut file, &mut out)).failed_to(&copy)?;
     }
-    out.flush().doing(copy)
+    out.flush().failed_to(copy)
 }
 
 impl<W: Write> Packer<'_, W> {
     fn pack(&mut self, top: &Found) -> Result<(), Problem> {
-        self.append(self.top_name, top).doing(format_args!("copy {}", quoted_path(self.top_path)))?;
+        self.append(self.top_name, top).failed_to(format_args!("copy {}", quoted_path(self.top_path)))?;
         // The paths are relative to the top folder.
         let mut waiting = Vec::from_iter(top.metadata.is_dir().then(PathBuf::new));
         let mut waiting_bytes = 0_usize;
         while let Some(folder) = waiting.pop() {
             waiting_bytes = waiting_bytes.saturating_sub(memory_of(&folder));
             let copy = format!("copy {}", quoted_path(&self.top_path.join(&folder)));
-            let found = self.find_below(top, &folder).doing(&copy)?;
+            let found = self.find_below(top, &folder).failed_to(&copy)?;
             let Some(found) =
                 found.filter(|found| found.metadata.is_dir() && found.storage != Storage::Special)
             else {
                 continue;
             };
-            for entry in fs::read_dir(records::path_of(&found.handle)).doing(&copy)? {
-                let name = entry.doing(&copy)?.file_name();
+            for entry in fs::read_dir(records::path_of(&found.handle)).failed_to(&copy)? {
+                let name = entry.failed_to(&copy)?.file_name();
                 let path = folder.join(&name);
                 if self.pack_entry(&found, Path::new(&name), &path)? {
                     waiting_bytes += memory_of(&path);
@@ -94,7 +94,7 @@ impl<W: Write> Packer<'_, W> {
                 }
             }
         }
-        self.archive.finish().doing("end the archive")
+        self.archive.finish().failed_to("end the archive")
     }
 
     /// Appends the entry `name` of a folder, and returns whether that entry is a folder itself.
@@ -103,7 +103,7 @@ impl<W: Write> Packer<'_, W> {
             let Some(found) = found else { return Ok(false) };
             self.append(&self.top_name.join(path), &found).map(|()| found.metadata.is_dir())
         });
-        packed.doing(format_args!("copy {}", quoted_path(&self.top_path.join(path))))
+        packed.failed_to(format_args!("copy {}", quoted_path(&self.top_path.join(path))))
     }
 
     /// Looks up a path below a folder without following any link. `None`: the guest has removed or

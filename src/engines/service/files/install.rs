@@ -65,17 +65,17 @@ pub(super) fn run(
         let folder = open_folder(files, &step.folder)?;
         check_memory(&folder, plan.spool, step)?;
         as_permitted_user(&folder, || stage(&folder.handle, &temporary, plan.spool, step, context))
-            .doing(copy(step))
+            .failed_to(copy(step))
     });
     let renamed = staged.and_then(|()| context.check()).and_then(|()| {
         steps().try_for_each(|(step, temporary)| {
             let folder = open_folder(files, &step.folder)?;
             let rename = || Ok(rustix::fs::renameat(&folder.handle, temporary, &folder.handle, &step.name)?);
-            as_permitted_user(&folder, rename).doing(copy(step))
+            as_permitted_user(&folder, rename).failed_to(copy(step))
         })
     });
     if renamed.is_ok() {
-        return records::remove(&place.folder.join(RECORD)).doing("record the end of the upload");
+        return records::remove(&place.folder.join(RECORD)).failed_to("record the end of the upload");
     }
     renamed.and(remove_staged(place, files))
 }
@@ -90,7 +90,7 @@ fn write_record(place: &InstanceDir, plan: &Plan<'_>) -> Result<Record, Problem>
     if record.folders.iter().map(|path| path.len() + 3).sum::<usize>() > MAX_RECORD_BYTES {
         return Err(invalid("the copy changes too many existing folders; copy it in parts"));
     }
-    fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+    fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
     records::write(&place.folder.join(RECORD), &record).map(|()| record)
 }
 
@@ -104,7 +104,7 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
     if folder.storage != Storage::Memory {
         return Ok(());
     }
-    let space = rustix::fs::fstatvfs(&folder.handle).doing("measure a file system")?;
+    let space = rustix::fs::fstatvfs(&folder.handle).failed_to("measure a file system")?;
     let used = space.f_blocks.saturating_sub(space.f_bfree).saturating_mul(space.f_frsize);
     let bytes = entries_of(spool, step).map(|(_, entry)| entry.bytes()).sum();
     // A file system that reports no size does not report its use either, so it counts as full.
@@ -203,10 +203,10 @@ pub(super) fn remove_staged(place: &InstanceDir, files: &GuestFiles) -> Result<(
         let Ok(found) = open_folder(files, &folder) else { continue };
         let removed = remove_entries(&found.handle, &prefix, MAX_DEPTH);
         result =
-            result.and(removed.doing(format_args!("remove an upload's files in {}", quoted_path(&folder))));
+            result.and(removed.failed_to(format_args!("remove an upload's files in {}", quoted_path(&folder))));
     }
     // Only the guest can make the removal fail, so another attempt would not help.
-    records::remove(&path).doing("record the end of the upload").and(result)
+    records::remove(&path).failed_to("record the end of the upload").and(result)
 }
 
 /// Removes the entries of a folder whose names begin with `prefix`, down to `levels` levels.

@@ -201,7 +201,7 @@ impl Spool {
         // The count of entries grows with each file, so it serves as the file's unique number.
         let (number, mut bytes) = (self.entries.len(), 0);
         take_room(&mut self.room, FILE_OVERHEAD_BYTES)?;
-        let mut file = File::create_new(self.folder.join(number.to_string())).doing("store the upload")?;
+        let mut file = File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {
             let count = contents.read(&mut self.piece).map_err(input_problem)?;
             let Some(piece @ [_, ..]) = self.piece.get(..count) else {
@@ -209,7 +209,7 @@ impl Spool {
             };
             take_room(&mut self.room, count as u64)?;
             self.headroom = self.headroom.checked_sub(count as u64).ok_or_else(exceeds_quota)?;
-            file.write_all(piece).doing("store the upload")?;
+            file.write_all(piece).failed_to("store the upload")?;
             bytes += count as u64;
         }
     }

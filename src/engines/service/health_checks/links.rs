@@ -211,7 +211,7 @@ impl Link {
 impl End {
     /// `given` stands in if the server does not tell its MAC address.
     fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
-        let links = netlink::links().doing("list the host's interfaces")?;
+        let links = netlink::links().failed_to("list the host's interfaces")?;
         let port =
             guest.ports(&links)?.into_iter().next().ok_or_else(|| missing("the server has no port"))?;
         Ok(Self {

@@ -72,7 +72,7 @@ pub(super) fn with_link<T>(
     work: impl FnOnce(&Link<'_>, &Pumps<'_, '_>) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     session.accept()?;
-    session.set_timeout(SILENCE_LIMIT).doing("set up the connection")?;
+    session.set_timeout(SILENCE_LIMIT).failed_to("set up the connection")?;
     let ((arrivals, messages), (beats, is_over)) = (mpsc::sync_channel(QUEUE_LENGTH), mpsc::channel::<()>());
     let link = &Link {
         session,
@@ -94,7 +94,7 @@ pub(super) fn with_link<T>(
     thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, beat);
         let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
-        let result = started.doing("start a thread").and_then(|_| work(link, &Pumps(scope, link)));
+        let result = started.failed_to("start a thread").and_then(|_| work(link, &Pumps(scope, link)));
         // QEMU only sees that its connection has ended. The lost link is the cause.
         let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
         drop(beats);
@@ -110,7 +110,7 @@ impl Link<'_> {
         let body = if let Message::Part(bytes) = message {
             [&[FILE], &bytes[..]].concat()
         } else {
-            [vec![MESSAGE], serde_json::to_vec(message).doing("write a message")?].concat()
+            [vec![MESSAGE], serde_json::to_vec(message).failed_to("write a message")?].concat()
         };
         self.session.send(Frame::Data(body)).map_err(|_| lost())
     }
@@ -175,8 +175,8 @@ impl Pumps<'_, '_> {
     pub(super) fn start(&self, disk: UnixStream, memory: UnixStream) -> Result<(), Problem> {
         let Self(scope, link) = *self;
         for (channel, mut socket) in [(DISK, disk), (MEMORY, memory)] {
-            socket.set_write_timeout(Some(SILENCE_LIMIT)).doing("set up a socket")?;
-            held(&link.sockets).push((channel, socket.try_clone().doing("set up a socket")?));
+            socket.set_write_timeout(Some(SILENCE_LIMIT)).failed_to("set up a socket")?;
+            held(&link.sockets).push((channel, socket.try_clone().failed_to("set up a socket")?));
             let pump = move || {
                 let mut bytes = vec![0; MAX_BODY - 1];
                 while let Ok(count @ 1..) = socket.read(&mut bytes)
@@ -185,7 +185,7 @@ impl Pumps<'_, '_> {
                 }
                 drop(socket.shutdown(Shutdown::Both));
             };
-            thread::Builder::new().spawn_scoped(scope, pump).doing("start a thread")?;
+            thread::Builder::new().spawn_scoped(scope, pump).failed_to("start a thread")?;
         }
         Ok(())
     }

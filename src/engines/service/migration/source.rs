@@ -30,7 +30,7 @@ impl Service {
         agent::thaw_at(&place)?;
         self.flush_image(fence.vps);
         let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&place)?);
-        let pair = || UnixStream::pair().doing("make a socket");
+        let pair = || UnixStream::pair().failed_to("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
         let sent = with_link(session, |link, pumps| {
             let (check, patiently) = (|| link.check(), || Ok(()));
@@ -66,12 +66,12 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
     for name in hardware::FILES {
         let file = match records::open_regular_file(&volume.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            opened => opened.doing(format_args!("read the machine's {name}"))?,
+            opened => opened.failed_to(format_args!("read the machine's {name}"))?,
         };
         link.send(&Message::File(name.to_owned()))?;
         loop {
             let mut part = Vec::new();
-            if (&file).take(MAX_BODY as u64 - 1).read_to_end(&mut part).doing(format_args!("read {name}"))?
+            if (&file).take(MAX_BODY as u64 - 1).read_to_end(&mut part).failed_to(format_args!("read {name}"))?
                 == 0
             {
                 break;
@@ -90,7 +90,7 @@ pub(in crate::service) fn take_back(place: &InstanceDir, fence: Fence) -> Result
     if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < fence.epoch) {
         // The target may have written to the same disk, which the memory here would not match.
         guest(place).filter(|_| is_in_shared_pool(place)).map_or(Ok(()), |guest| guest.kill())?;
-        records::remove(&path).doing("take the machine back")?;
+        records::remove(&path).failed_to("take the machine back")?;
     }
     Ok(())
 }

@@ -65,7 +65,7 @@ impl Service {
                 fence.vps
             )));
         }
-        fs::create_dir_all(&place.folder).doing("make the server's folder")?;
+        fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
         records::write(&Mark::Arriving.path(&place), &(fence.epoch, 0))?;
         let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (fence, definition)));
         received.and(self.settle_arrival(&place))
@@ -98,9 +98,9 @@ impl Service {
         self.take_over_deadlines(fence.vps);
         self.filters.follow(&place, definition)?;
         limits::warn_of(&place, self.change_limits(&place, definition));
-        let (memory, its_memory) = UnixStream::pair().doing("make a socket")?;
+        let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
         let (mut side, (idle, _its_end)) =
-            (Side::target(&place)?, UnixStream::pair().doing("make a socket")?);
+            (Side::target(&place)?, UnixStream::pair().failed_to("make a socket")?);
         let mirror = if shared.is_some() { idle } else { side.open_disk()? };
         side.expect_memory(its_memory)?;
         pumps.start(mirror, memory)?;
@@ -108,7 +108,7 @@ impl Service {
         let is_there = || guest(&place).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
         link.expect(&Message::Mirrored, &is_there)?;
         // What is written out now does not lengthen the machine's pause.
-        File::open(volume.join(DISK)).and_then(|file| file.sync_all()).doing("write the machine's disk")?;
+        File::open(volume.join(DISK)).and_then(|file| file.sync_all()).failed_to("write the machine's disk")?;
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
         // Once the source has this message, only the log can give the machine back to it.
@@ -152,13 +152,13 @@ impl Service {
         if let Some(pool) = self.fences.pool_of(place.vps).filter(|pool| parts_of(pool).is_none()) {
             self.pools.get(&pool)?.wipe(place.vps)?;
         }
-        records::remove(&place.folder).doing("remove the server's definition")
+        records::remove(&place.folder).failed_to("remove the server's definition")
     }
 }
 
 fn note_arrival(place: &InstanceDir, arrival: Arrival) -> Result<(), Problem> {
     records::write(&Mark::Arrived.path(place), &arrival)?;
-    records::remove(&Mark::Arriving.path(place)).doing("note that the machine has arrived")
+    records::remove(&Mark::Arriving.path(place)).failed_to("note that the machine has arrived")
 }
 
 /// Receives the files beside the disk, which have at most so many bytes together.
@@ -167,11 +167,11 @@ fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Pro
     loop {
         match (link.receive(&|| Ok(()))?, &mut file) {
             (Message::File(name), _) if hardware::FILES.contains(&name.as_str()) => {
-                file = Some(File::create_new(draft.join(name)).doing(what)?);
+                file = Some(File::create_new(draft.join(name)).failed_to(what)?);
             }
             (Message::Part(bytes), Some(file)) => {
                 room = room.checked_sub(bytes.len() as u64).ok_or_else(out_of_turn)?;
-                file.write_all(&bytes).doing(what)?;
+                file.write_all(&bytes).failed_to(what)?;
             }
             (Message::FilesSent, _) => return Ok(()),
             _ => return Err(out_of_turn()),

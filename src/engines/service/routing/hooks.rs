@@ -165,6 +165,6 @@ impl Hooks {
             .env("PALISADE_SERVER", &claim.server_name);
         Builder::new()
             .spawn(move || program::write_to(&name, &mut command, &context, |_| Ok(())))
-            .doing("start a thread")
+            .failed_to("start a thread")
     }
 }

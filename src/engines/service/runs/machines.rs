@@ -58,7 +58,7 @@ pub(super) fn follow(
         }
         (cause, last_lines_of(&String::from_utf8_lossy(&console)))
     };
-    Builder::new().spawn(work).doing("start a thread")
+    Builder::new().spawn(work).failed_to("start a thread")
 }
 
 fn reset(entry: &mut Entry, console: &[u8]) {

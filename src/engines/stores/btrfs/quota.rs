@@ -166,7 +166,7 @@ impl Quotas {
     fn counted(&self) -> Result<&Sysfs, Problem> {
         let sysfs = self.sysfs()?;
         if !sysfs.has_quotas() {
-            File::create(&self.marker).doing("note that the pool has quotas")?;
+            File::create(&self.marker).failed_to("note that the pool has quotas")?;
             btrfs(&["quota", "enable"], &self.home)?;
             wait_for(FIRST_COUNT_TIMEOUT, || !sysfs.is_inconsistent());
         }

@@ -129,7 +129,7 @@ impl Site<'_> {
                 break;
             }
             if !link.exists() {
-                symlink(&file, &link).doing(format_args!("link {}", file.display()))?;
+                symlink(&file, &link).failed_to(format_args!("link {}", file.display()))?;
             }
         }
         Ok(())
@@ -191,13 +191,13 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
 }
 
 fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
-    let opened = File::open(&file).doing(format_args!("read {}", file.display()))?;
+    let opened = File::open(&file).failed_to(format_args!("read {}", file.display()))?;
     let has = |offset, magic: &[u8]| {
         let mut found = vec![0; magic.len()];
         opened.read_exact_at(&mut found, offset).is_ok() && found == magic
     };
     let known = MAGIC_NUMBERS.into_iter().find(|(_, offset, magic)| has(*offset, magic));
-    let bytes = fs::metadata(&file).doing(format_args!("measure {}", file.display()))?.len();
+    let bytes = fs::metadata(&file).failed_to(format_args!("measure {}", file.display()))?.len();
     if known.is_none() && zfs::lack().is_some() {
         let file = quoted(file.display());
         return Err(invalid(format!(

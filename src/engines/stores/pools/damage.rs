@@ -47,7 +47,7 @@ fn of_server(
 ) -> Result<Vec<DamagedFile>, Problem> {
     let paths = std::cell::RefCell::new(Vec::new());
     let search = |folder: &Path| {
-        let top = File::open(folder).doing(format_args!("open {}", folder.display()))?;
+        let top = File::open(folder).failed_to(format_args!("open {}", folder.display()))?;
         let mut search = Search { piece: vec![0; PIECE_BYTES], found: Vec::new(), context };
         search.folder(&top.into(), "", 0).map(|()| *paths.borrow_mut() = search.found)
     };

@@ -112,7 +112,7 @@ fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
 }
 
 fn length_of(file: &Path) -> Result<u64, Problem> {
-    fs::metadata(file).map(|found| found.len()).doing(format_args!("measure {}", file.display()))
+    fs::metadata(file).map(|found| found.len()).failed_to(format_args!("measure {}", file.display()))
 }
 
 /// Gives a sparse file this length on the disk, before a file system relies on it.
@@ -123,5 +123,5 @@ fn set_length(path: &Path, bytes: u64) -> Result<(), Problem> {
         file.sync_all()?;
         File::open(path.parent().unwrap_or(path))?.sync_all()
     };
-    steps().doing(format_args!("grow {}", path.display()))
+    steps().failed_to(format_args!("grow {}", path.display()))
 }

@@ -130,7 +130,7 @@ impl Ceph {
 
     pub(super) fn json<T: DeserializeOwned>(&self, program: &str, words: &[&str]) -> Result<T, Problem> {
         serde_json::from_str(&self.call(program, &[words, &["--format", "json"]].concat())?)
-            .doing("read what Ceph says")
+            .failed_to("read what Ceph says")
     }
 
     /// The size of an image, if it exists.

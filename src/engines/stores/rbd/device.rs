@@ -58,7 +58,7 @@ pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
     // A service that was killed may have left one.
     remove().and_then(|()| files::make_folder(&device.folder))?;
     let read = ceph.create(&device.image, TRIAL_BYTES).and_then(|()| device.map()).and_then(|source| {
-        File::open(source).and_then(|file| file.read_exact_at(&mut [0; 512], 0)).doing("read an image")
+        File::open(source).and_then(|file| file.read_exact_at(&mut [0; 512], 0)).failed_to("read an image")
     });
     let removed = remove();
     read.and(removed)
@@ -130,7 +130,7 @@ impl Device<'_> {
             return Ok(self.ceph.call("rbd", &["map", &self.image, &options])?.trim().into());
         }
         let file = self.export();
-        File::create(&file).doing("make the file for an image")?;
+        File::create(&file).failed_to("make the file for an image")?;
         let export = json!({
             "type": "fuse", "id": "export", "node-name": "disk", "mountpoint": file.to_string_lossy(),
             "writable": is_written, "allow-other": "off",
@@ -148,7 +148,7 @@ impl Device<'_> {
         let (mut magic, place) = ([0; 8], self.mount_point());
         File::open(source)
             .and_then(|file| file.read_exact_at(&mut magic, MAGIC.0))
-            .doing("read the image")?;
+            .failed_to("read the image")?;
         if is_new && magic != MAGIC.1 {
             // Ceph keeps several copies of the metadata already.
             run(command("mkfs.btrfs").args(["-q", "-f", "--nodiscard", "-m", "single"]).arg(source))?;
@@ -166,7 +166,7 @@ impl Device<'_> {
     /// Writes what waits in the page cache.
     pub(super) fn flush(&self) -> Result<(), Problem> {
         let flush = |_| File::open(self.mount_point()).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
-        self.mounted().map_or(Ok(()), flush).doing("write the volume to Ceph")
+        self.mounted().map_or(Ok(()), flush).failed_to("write the volume to Ceph")
     }
 
     /// Unmounts and unmaps. What Ceph has not taken within `patience` is given up.

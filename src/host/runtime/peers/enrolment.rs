@@ -351,7 +351,7 @@ fn refused(reason: &str) -> Certified {
     Certified::Refused { reason: reason.to_owned() }
 }
 
-fn failed(doing: &str, error: &(dyn std::error::Error + 'static)) -> Certified {
-    tracing::error!(error, doing, "a certificate was asked for");
-    refused(&format!("the leader could not {doing}"))
+fn failed(operation: &str, error: &(dyn std::error::Error + 'static)) -> Certified {
+    tracing::error!(error, doing = operation, "a certificate was asked for");
+    refused(&format!("the leader could not {operation}"))
 }

@@ -38,10 +38,10 @@ pub enum FileError {
     #[error(transparent)]
     Directory(#[from] DiskError),
     /// A file cannot be read or written.
-    #[error("{doing} {}", path.display())]
+    #[error("{operation} {}", path.display())]
     Io {
         /// What was being done.
-        doing: &'static str,
+        operation: &'static str,
         /// To which file.
         path: PathBuf,
         /// Why.
@@ -50,9 +50,9 @@ pub enum FileError {
     },
 }
 
-fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
+fn io(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
     let path = path.to_owned();
-    move |source| FileError::Io { doing, path, source }
+    move |source| FileError::Io { operation, path, source }
 }
 
 /// The data directory of a host whose log is open.
