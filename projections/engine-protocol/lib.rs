@@ -60,7 +60,7 @@ pub use self::routing::{
     Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, Outside, Routing,
     RoutingReport, TunnelledNetwork, is_hook_name, tunnel_address, tunnel_number,
 };
-pub use self::sentences::{FailureSentence, FallbackSentence, LackSentence, Recognised};
+pub use self::sentences::{FailureSentence, FallbackSentence, PrerequisiteSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};

@@ -52,7 +52,7 @@ macro_rules! sentences {
 
 sentences! {
     /// What a host lacks: the text of a `MissingPrerequisite`.
-    LackSentence {
+    PrerequisiteSentence {
         PoolClosed = "pool_closed": "pool {name} does not open: {error}",
         NoService = "no_service": "its engine service, which needs root, does not run",
         ServiceSilent = "service_silent": "its engine service does not answer",
@@ -143,15 +143,15 @@ mod tests {
             }
             assert_eq!(recognise("a sentence of a newer version"), None);
         };
-        check(LackSentence::ALL, LackSentence::recognise);
+        check(PrerequisiteSentence::ALL, PrerequisiteSentence::recognise);
         check(FailureSentence::ALL, FailureSentence::recognise);
         check(FallbackSentence::ALL, FallbackSentence::recognise);
     }
 
     #[test]
     fn a_quoted_error_does_not_hide_the_sentence_around_it() {
-        let text = LackSentence::PoolClosed.with(&[&"fast", &LackSentence::ZfsOff.text()]);
+        let text = PrerequisiteSentence::PoolClosed.with(&[&"fast", &PrerequisiteSentence::ZfsOff.text()]);
         let found = Recognised { code: "pool_closed", name: Some("fast"), error: Some("ZFS does not run") };
-        assert_eq!(LackSentence::recognise(&text), Some(found));
+        assert_eq!(PrerequisiteSentence::recognise(&text), Some(found));
     }
 }

@@ -97,7 +97,7 @@ pub(crate) enum Pause {
 /// Creates and starts one kind of virtual server: LXC containers or QEMU machines.
 pub(crate) trait VpsEngine: Send + Sync {
     /// The first program that this engine needs and that is not installed, if any.
-    fn lack(&self) -> Option<MissingPrerequisite>;
+    fn missing_prerequisite(&self) -> Option<MissingPrerequisite>;
 
     /// Refuses a server that this host's processor cannot run.
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem>;

@@ -64,7 +64,7 @@ struct Container {
 }
 
 impl VpsEngine for Lxc {
-    fn lack(&self) -> Option<MissingPrerequisite> {
+    fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
         first_missing_program(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
     }
 

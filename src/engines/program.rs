@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use engine_protocol::LackSentence;
+use engine_protocol::PrerequisiteSentence;
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 use rustix::event::PollFlags;
 use rustix::fs::{MemfdFlags, OFlags};
@@ -62,7 +62,7 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
 pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<MissingPrerequisite> {
     let (program, package) = programs.iter().find(|(name, _)| !is_installed(name))?;
     Some(MissingPrerequisite {
-        what: LackSentence::NotInstalled.with(&[&program]),
+        what: PrerequisiteSentence::NotInstalled.with(&[&program]),
         remedy: format!("apt-get install {package}"),
     })
 }

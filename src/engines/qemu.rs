@@ -86,7 +86,7 @@ struct Machine {
 }
 
 impl VpsEngine for Qemu {
-    fn lack(&self) -> Option<MissingPrerequisite> {
+    fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
         first_missing_program(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
     }
 

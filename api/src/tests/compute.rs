@@ -153,14 +153,14 @@ pub(super) fn survey() -> HostCapabilities {
         name: name.to_owned(),
         kind: StoreKind::Btrfs,
         location: location.clone(),
-        lack: None,
+        missing_prerequisite: None,
     };
     HostCapabilities {
         engines: vec![(EngineKind::Lxc, None)],
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,
         templates: [name, "asterisk".to_owned()]
-            .map(|name| Template { name, engine: EngineKind::Lxc, about: about.clone(), lack: None })
+            .map(|name| Template { name, engine: EngineKind::Lxc, about: about.clone(), missing_prerequisite: None })
             .into(),
         pools: ["btrfs", "second"].map(pool).into(),
     }

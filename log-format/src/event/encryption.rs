@@ -23,7 +23,7 @@ named! {
 named! {
     /// Why a host cannot encrypt.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-    pub enum EncryptionLack {
+    pub enum EncryptionObstacle {
         /// Its kernel has no WireGuard.
         Kernel = "kernel",
         /// The program `wg` is not installed.
@@ -82,7 +82,8 @@ pub struct TunnelEnd {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HostEncryption {
     /// Why it cannot encrypt.
-    pub lack: Option<EncryptionLack>,
+    #[serde(rename = "lack")]
+    pub obstacle: Option<EncryptionObstacle>,
     /// Its key of each lane, the newer one last.
     pub keys: Vec<TunnelKey>,
     /// Its tunnels that are to be encrypted.
@@ -117,7 +118,7 @@ impl EncryptionObserved {
             chosen.map(|end| end.peer)
         };
         out.word("host", self.host);
-        out.word("lack", self.seen.lack.map_or("none", EncryptionLack::name));
+        out.word("lack", self.seen.obstacle.map_or("none", EncryptionObstacle::name));
         out.word("generation", self.seen.generation().unwrap_or_default());
         out.list("encrypted", peers(true));
         out.list("clear", peers(false));

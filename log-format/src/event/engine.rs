@@ -122,7 +122,8 @@ pub struct Template {
     /// A one-sentence description of the template.
     pub about: String,
     /// What the host lacks to build the template; `None`: nothing.
-    pub lack: Option<MissingPrerequisite>,
+    #[serde(rename = "lack")]
+    pub missing_prerequisite: Option<MissingPrerequisite>,
 }
 
 /// A host's storage for volumes and snapshots.
@@ -136,7 +137,8 @@ pub struct Pool {
     /// on all hosts that share the pool.
     pub location: String,
     /// The missing prerequisite that makes the pool unusable; `None`: the pool works.
-    pub lack: Option<MissingPrerequisite>,
+    #[serde(rename = "lack")]
+    pub missing_prerequisite: Option<MissingPrerequisite>,
 }
 
 /// Where a new pool is made.

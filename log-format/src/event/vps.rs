@@ -42,7 +42,7 @@ impl HostSurveyed {
         out.word("host", host);
         out.word("answers", survey.is_some());
         if let Some(survey) = survey {
-            let engines = survey.engines.iter().filter(|(_, lack)| lack.is_none());
+            let engines = survey.engines.iter().filter(|(_, missing)| missing.is_none());
             out.list("engines", engines.map(|(engine, _)| engine.name()));
             out.strings("pools", &survey.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>());
             out.string("virtualization", &survey.virtualization.to_string());

@@ -8,7 +8,7 @@ use log_format::event::{Alert, VpsNetwork};
 use log_format::ids::HostId;
 
 use super::{About, AlertKind, Findings, is_working};
-use crate::decide::{Follows, MoveWarning, TunnelState, Unreachable, Vps, VpsState, lack_in_words};
+use crate::decide::{Follows, MoveWarning, TunnelState, Unreachable, Vps, VpsState, obstacle_text};
 use crate::read::Hosting;
 
 /// How long after a server's start a hook may be at work without an alert.
@@ -89,12 +89,12 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 /// the cause, and the remedy.
 pub fn exposure_in_words(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
     let [first, _] = pair;
-    let Some((host, lack)) = shown.compute.first_lack(pair) else {
+    let Some((host, obstacle)) = shown.compute.first_obstacle(pair) else {
         let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
             and let each host's firewall take port 4789 from the devices palisade-wg0 and palisade-wg1";
         return (first, "no answer has come through WireGuard".to_owned(), remedy);
     };
-    let (what, remedy) = lack_in_words(lack);
+    let (what, remedy) = obstacle_text(obstacle);
     (host, format!("{} {what}", shown.host_name(host)), remedy)
 }
 
@@ -174,8 +174,8 @@ fn route(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     let network = compute
         .networks()
         .find(|own| compute.lacks_route(host, own) && compute.follows(own) != Follows::No)?;
-    let lack = compute.route_lack(network);
-    let (what, remedy) = lack.split_once("; ")?;
+    let obstacle = compute.why_cannot_route(network);
+    let (what, remedy) = obstacle.split_once("; ")?;
     Some(about.alert(
         AlertKind::RouteMissing,
         &format!("{} {what}, and takes none of its servers", about.name()),

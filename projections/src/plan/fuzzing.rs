@@ -28,7 +28,7 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         name: kind.name().to_owned(),
         kind,
         location: "/srv".to_owned(),
-        lack: None,
+        missing_prerequisite: None,
     };
     let survey = HostCapabilities {
         engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, None)],

@@ -12,7 +12,7 @@ use log_format::time::seconds_in_words;
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::{amount_in_words, lack_in_words, link_mbps};
+use crate::decide::{amount_in_words, obstacle_text, link_mbps};
 use crate::moment::moment;
 
 const fn why(cause: PurgeCause) -> &'static str {
@@ -262,8 +262,8 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::EncryptionObserved(observed) => {
             let encrypted = observed.seen.tunnels.iter().filter(|end| end.lane.is_some()).count();
-            match observed.seen.lack {
-                Some(lack) => format!("{} {}.", host(observed.host), lack_in_words(lack).0),
+            match observed.seen.obstacle {
+                Some(obstacle) => format!("{} {}.", host(observed.host), obstacle_text(obstacle).0),
                 None => format!("{} encrypts {}.", host(observed.host), counted(encrypted as u64, "tunnel")),
             }
         }

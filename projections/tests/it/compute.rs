@@ -334,8 +334,8 @@ fn survey() -> HostCapabilities {
         engines: vec![(engine, None), (EngineKind::Qemu, None)],
         stores: vec![(kind, None)],
         virtualization: Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
-        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), lack: None }],
-        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), lack: None }],
+        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), missing_prerequisite: None }],
+        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), missing_prerequisite: None }],
     }
 }
 

@@ -205,14 +205,14 @@ impl Engine {
             name: name.clone(),
             kind: if name == SHARED { StoreKind::Rbd } else { kind },
             location: String::new(),
-            lack: None,
+            missing_prerequisite: None,
         };
         let disks = Pool { kind: StoreKind::Qcow2, ..pool(&MACHINE_POOL.to_owned()) };
         self.is_up().then(|| HostCapabilities {
             engines: vec![(engine, None)],
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
-            templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
+            templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), missing_prerequisite: None }],
             pools: self
                 .pools
                 .iter()

@@ -109,8 +109,8 @@ fn survey() -> HostCapabilities {
         engines: vec![(engine, None)],
         stores: vec![(kind, None)],
         virtualization: Virtualization::CpuFlagMissing,
-        templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), lack: None }],
-        pools: vec![Pool { name: POOL.to_owned(), kind, location: String::new(), lack: None }],
+        templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), missing_prerequisite: None }],
+        pools: vec![Pool { name: POOL.to_owned(), kind, location: String::new(), missing_prerequisite: None }],
     }
 }
 

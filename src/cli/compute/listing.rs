@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         println!("no virtual servers match");
         return Ok(());
     }
-    let lack = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-    shown::print_vps_list(&servers, lack.as_ref(), *format);
+    let missing = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
+    shown::print_vps_list(&servers, missing.as_ref(), *format);
     Ok(())
 }

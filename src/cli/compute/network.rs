@@ -440,9 +440,9 @@ fn print_fence(network: &VpsNetwork) {
 
 fn print_troubles(network: &VpsNetwork) {
     network.hook_errors.iter().for_each(|error| println!("{}", plain(error)));
-    let lack = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
+    let reason = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
     for host in &network.not_routing {
-        println!("{}", plain(&format!("host {} lacks {lack} for the network {}", host.name, network.name)));
+        println!("{}", plain(&format!("host {} lacks {reason} for the network {}", host.name, network.name)));
     }
     network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
     let (name, cable) = (&network.name, format!("check the cable at its bridge {}", network.bridge));

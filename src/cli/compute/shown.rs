@@ -407,11 +407,11 @@ pub(super) fn format_location(vps: &Vps) -> String {
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
-pub(super) fn print_vps_list(servers: &[Received<Vps>], lack: Option<&Lack>, format: Format) {
-    if let Some(lack) = lack.filter(|_| servers.is_empty() && format == Format::Text) {
+pub(super) fn print_vps_list(servers: &[Received<Vps>], missing: Option<&Lack>, format: Format) {
+    if let Some(missing) = missing.filter(|_| servers.is_empty() && format == Format::Text) {
         println!(
             "no virtual servers, and this host is not ready for one: {}",
-            format_missing_prerequisite(lack)
+            format_missing_prerequisite(missing)
         );
         return;
     }

@@ -70,14 +70,14 @@ const POOL_TABLE: Table<PoolOfHost, 7> = Table {
 const TEMPLATE_TABLE: Table<Template, 3> = Table {
     headings: ["TEMPLATE", "ENGINE", "ABOUT"],
     row: |template| {
-        let lack = template
+        let missing = template
             .missing
             .as_ref()
-            .map(|lack| format!(" Not ready: {}", format_missing_prerequisite(lack)));
+            .map(|missing| format!(" Not ready: {}", format_missing_prerequisite(missing)));
         [
             plain(&template.name),
             plain(template.engine.as_str()),
-            plain(&template.about) + &lack.unwrap_or_default(),
+            plain(&template.about) + &missing.unwrap_or_default(),
         ]
     },
     empty: "no templates",
@@ -229,9 +229,9 @@ fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
     let catalogue: WithItems<Template, TemplateList> = get(host, "/templates")?;
     TEMPLATE_TABLE.print(&catalogue.items, *format);
     if *format == Format::Text
-        && let Some(lack) = catalogue.rest.missing
+        && let Some(missing) = catalogue.rest.missing
     {
-        println!("this host is not ready: {}", format_missing_prerequisite(&lack));
+        println!("this host is not ready: {}", format_missing_prerequisite(&missing));
     }
     Ok(())
 }
@@ -244,8 +244,8 @@ fn wait_and_print(wait: &Wait, host: &Host, started: &VpsTaskStarted, done: &str
 }
 
 fn print_host_warnings(row: &HostStorage) {
-    if let Some(lack) = &row.missing {
-        println!("host {} is not ready: {} there", plain(&row.host.name), format_missing_prerequisite(lack));
+    if let Some(missing) = &row.missing {
+        println!("host {} is not ready: {} there", plain(&row.host.name), format_missing_prerequisite(missing));
     }
     if let Some(warning) = &row.virtualization_warning {
         println!("{}", plain(warning));
@@ -284,8 +284,8 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
     }
     if form.kind == Some(PoolKind::Qcow2) {
         row.virtualization_warning.iter().for_each(|line| println!("{line}"));
-    } else if let Some(lack) = &row.missing {
-        println!("before its first virtual server: {}", format_missing_prerequisite(lack));
+    } else if let Some(missing) = &row.missing {
+        println!("before its first virtual server: {}", format_missing_prerequisite(missing));
     }
     Ok(())
 }

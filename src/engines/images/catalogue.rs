@@ -75,7 +75,7 @@ impl Recipe {
     }
 
     /// The program that this host lacks to build the template.
-    fn lack(&self) -> Option<MissingPrerequisite> {
+    fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
         first_missing_program(match self.source {
             Source::Host(_) => &[("busybox", "busybox-static")],
             Source::Packages(_) => &[("mmdebstrap", "mmdebstrap debian-archive-keyring")],
@@ -83,17 +83,17 @@ impl Recipe {
     }
 
     fn usable_source(&self) -> Result<&Source, Problem> {
-        self.lack().map_or(Ok(&self.source), |lack| Err(missing(lack)))
+        self.missing_prerequisite().map_or(Ok(&self.source), |prerequisite| Err(missing(prerequisite)))
     }
 }
 
 /// All templates, each with what this host is missing to build or run it.
-pub(crate) fn templates(engine_lack: Option<&MissingPrerequisite>) -> Vec<Template> {
+pub(crate) fn templates(missing_for_engine: Option<&MissingPrerequisite>) -> Vec<Template> {
     let describe = |recipe: &Recipe| Template {
         name: recipe.name.to_owned(),
         engine: EngineKind::Lxc,
         about: recipe.about.to_owned(),
-        lack: engine_lack.cloned().or_else(|| recipe.lack()),
+        missing_prerequisite: missing_for_engine.cloned().or_else(|| recipe.missing_prerequisite()),
     };
     RECIPES.iter().map(describe).collect()
 }

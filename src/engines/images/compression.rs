@@ -91,8 +91,8 @@ fn through_xz<T>(
     context: &CallContext,
     read: impl FnOnce(&mut dyn Read) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
-    if let Some(lack) = first_missing_program(&[("xz", "xz-utils")]) {
-        return Err(missing(lack));
+    if let Some(prerequisite) = first_missing_program(&[("xz", "xz-utils")]) {
+        return Err(missing(prerequisite));
     }
     let (input, mut feed) = io::pipe().failed_to("start xz")?;
     thread::scope(|scope| {

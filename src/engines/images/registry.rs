@@ -34,7 +34,7 @@ pub(super) fn check(reference: &str) -> Result<(), Problem> {
             "{reference} is not an image in a registry, such as docker://debian:12"
         )));
     }
-    first_missing_program(&[("skopeo", "skopeo")]).map_or(Ok(()), |lack| Err(missing(lack)))
+    first_missing_program(&[("skopeo", "skopeo")]).map_or(Ok(()), |prerequisite| Err(missing(prerequisite)))
 }
 
 /// Fetches the manifest that the image's reference points to now.

@@ -47,9 +47,9 @@ fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
 }
 
 fn need_dnsmasq() -> Result<(), Problem> {
-    let lack = first_missing_program(&[("dnsmasq", "dnsmasq-base")]);
-    lack.map_or(Ok(()), |lack| {
-        Err(missing(format!("a virtual machine gets its address by DHCP, but {lack}")))
+    let prerequisite = first_missing_program(&[("dnsmasq", "dnsmasq-base")]);
+    prerequisite.map_or(Ok(()), |prerequisite| {
+        Err(missing(format!("a virtual machine gets its address by DHCP, but {prerequisite}")))
     })
 }
 

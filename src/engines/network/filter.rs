@@ -46,8 +46,8 @@ const UNGUARDED: &str = "unguarded";
 /// Fails if a server must not run without its rules, and this host cannot load them.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
     match first_missing_program(&[("nft", "nftables")]) {
-        Some(lack) if Settings::of(definition).needs_rules() => {
-            Err(missing(format!("the server has an address filter or a bandwidth limit, but {lack}")))
+        Some(prerequisite) if Settings::of(definition).needs_rules() => {
+            Err(missing(format!("the server has an address filter or a bandwidth limit, but {prerequisite}")))
         }
         Some(_) | None => Ok(()),
     }

@@ -52,11 +52,11 @@ struct Network {
 
 /// Fails if a server needs NAT and this host cannot provide it.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
-    let lack = definition
+    let prerequisite = definition
         .addresses()
         .find_map(Network::of)
         .and_then(|_| first_missing_program(&[("nft", "nftables")]));
-    lack.map_or(Ok(()), |lack| Err(missing(format!("the server's network has NAT, but {lack}"))))
+    prerequisite.map_or(Ok(()), |prerequisite| Err(missing(format!("the server's network has NAT, but {prerequisite}"))))
 }
 
 impl Nat {

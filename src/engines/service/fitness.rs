@@ -105,7 +105,7 @@ impl Service {
 
 fn check_engine(definition: &RunConfig) -> Result<(), Problem> {
     let engine = engine(definition.engine);
-    engine.lack().map_or_else(|| engine.admit(definition), |lack| Err(missing(lack)))
+    engine.missing_prerequisite().map_or_else(|| engine.admit(definition), |prerequisite| Err(missing(prerequisite)))
 }
 
 fn unreadable_pool(pool: &str, problem: &Problem) -> Problem {

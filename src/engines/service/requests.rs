@@ -129,10 +129,10 @@ impl Service {
 
     pub(super) fn survey(&self) -> HostCapabilities {
         HostCapabilities {
-            engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.lack())).collect(),
+            engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.missing_prerequisite())).collect(),
             stores: Pools::stores(),
             virtualization: virtualization::for_survey(),
-            templates: catalogue::templates(engine(EngineKind::Lxc).lack().as_ref()),
+            templates: catalogue::templates(engine(EngineKind::Lxc).missing_prerequisite().as_ref()),
             pools: self.pools.survey(),
         }
     }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use engine_protocol::{FailureSentence, LackSentence, Space};
+use engine_protocol::{FailureSentence, PrerequisiteSentence, Space};
 use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl Pools {
 
     /// Every kind of local store, with what the host is missing to use it.
     pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
-        [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, lack(kind))).into()
+        [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, missing_prerequisite(kind))).into()
     }
 
     /// Creates a pool. Succeeds without a change if one with the same name, kind and site exists.
@@ -142,7 +142,7 @@ impl Pools {
         let record = self.finished_records().into_iter().find(|record| record.name == name);
         let record = record
             .ok_or_else(|| missing(format!("this host has no pool {name:?}; run `palisade storage init`")))?;
-        self.store(&record).map_err(|lack| missing(lack.to_string()))
+        self.store(&record).map_err(|prerequisite| missing(prerequisite.to_string()))
     }
 
     /// The local pools that can be used now, with their names.
@@ -173,7 +173,7 @@ impl Pools {
     pub fn survey(&self) -> Vec<Pool> {
         let describe = |record: Record| Pool {
             location: self.site(&record).location(),
-            lack: if record.kind == StoreKind::Rbd { lack(record.kind) } else { self.store(&record).err() },
+            missing_prerequisite: if record.kind == StoreKind::Rbd { missing_prerequisite(record.kind) } else { self.store(&record).err() },
             kind: record.kind,
             name: record.name,
         };
@@ -229,10 +229,10 @@ impl Pools {
             let what = format!("pool {} has just been removed", record.name);
             return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
         }
-        lack(record.kind).map_or(Ok(()), Err)?;
+        missing_prerequisite(record.kind).map_or(Ok(()), Err)?;
         let site = self.site(record);
         let store = site.open().map_err(|problem| MissingPrerequisite {
-            what: LackSentence::PoolClosed.with(&[&record.name, &problem]),
+            what: PrerequisiteSentence::PoolClosed.with(&[&record.name, &problem]),
             remedy: match (record.kind, &record.site) {
                 (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
                 (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
@@ -266,7 +266,7 @@ impl Pools {
         if MAX_POOLS <= others.len() {
             return Err(Problem::new(ProblemCode::Invalid, format!("a host has at most {MAX_POOLS} pools")));
         }
-        lack(record.kind).map_or(Ok(()), |lack| Err(Problem::new(ProblemCode::Missing, lack)))
+        missing_prerequisite(record.kind).map_or(Ok(()), |prerequisite| Err(Problem::new(ProblemCode::Missing, prerequisite)))
     }
 
     fn save(&self, records: Vec<Record>) -> Result<(), Problem> {
@@ -278,16 +278,16 @@ impl Pools {
     }
 }
 
-fn lack(kind: StoreKind) -> Option<MissingPrerequisite> {
+fn missing_prerequisite(kind: StoreKind) -> Option<MissingPrerequisite> {
     let (what, remedy) = match kind {
         StoreKind::Btrfs if !is_installed("btrfs") => {
-            (LackSentence::NoBtrfsTools.with(&[]), "apt-get install btrfs-progs")
+            (PrerequisiteSentence::NoBtrfsTools.with(&[]), "apt-get install btrfs-progs")
         }
         StoreKind::Qcow2 if !is_installed("qemu-img") => {
-            (LackSentence::NotInstalled.with(&[&"qemu-img"]), "apt-get install qemu-utils")
+            (PrerequisiteSentence::NotInstalled.with(&[&"qemu-img"]), "apt-get install qemu-utils")
         }
-        StoreKind::Zfs => return zfs::lack(),
-        StoreKind::Rbd => return rbd::lack(),
+        StoreKind::Zfs => return zfs::missing_prerequisite(),
+        StoreKind::Rbd => return rbd::missing_prerequisite(),
         StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
     Some(MissingPrerequisite { what, remedy: remedy.to_owned() })

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use self::ceph::Ceph;
 use self::claims::Claims;
 use self::device::Device;
-pub(super) use self::device::lack;
+pub(super) use self::device::missing_prerequisite;
 use super::btrfs::Btrfs;
 use super::locks::{Guard, Locks};
 use super::qcow2::Qcow2;

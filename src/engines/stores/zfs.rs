@@ -32,7 +32,7 @@ use self::call::zfs;
 pub(super) use self::call::{call, call_on};
 pub(super) use self::contents::names_below;
 use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
-pub(super) use self::pool::{add_file, destroy, fault, lack, make, remedy, tune_zpool};
+pub(super) use self::pool::{add_file, destroy, fault, missing_prerequisite, make, remedy, tune_zpool};
 use super::locks::Locks;
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{

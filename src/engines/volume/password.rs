@@ -91,8 +91,8 @@ fn with_root_password(table: &str, second: &str, usual_rest: &str) -> String {
 
 /// Hashes a password that has passed [`check`].
 fn crypt(Password(password): &Password, salt: &str, context: &CallContext) -> Result<String, Problem> {
-    if let Some(lack) = first_missing_program(&[("perl", "perl-base")]) {
-        return Err(missing(lack));
+    if let Some(prerequisite) = first_missing_program(&[("perl", "perl-base")]) {
+        return Err(missing(prerequisite));
     }
     // The password is passed in a file in memory, since arguments are visible to every user.
     let mut input = File::from(memfd_create("password", MemfdFlags::CLOEXEC).failed_to("hash the password")?);

@@ -1,7 +1,7 @@
 //! API responses about each host's capabilities, its storage pools, and the server templates.
 
 use api_types::compute::{Ability, HostStorage, Lack, Pool, Template, TemplateList, VirtualizationCode};
-use engine_protocol::{LackSentence, Space};
+use engine_protocol::{PrerequisiteSentence, Space};
 use log_format::event::{self, HostCapabilities, MissingPrerequisite, PoolRef, Virtualization};
 use log_format::ids::HostId;
 
@@ -19,24 +19,24 @@ impl ComputeView<'_> {
                 total_bytes: space.map(|space| space.total_bytes),
                 free_bytes: space.map(|space| space.free_bytes),
                 nearly_full: self.compute.is_nearly_full(&PoolRef { host, pool: pool.name.clone() }),
-                missing: pool.lack.as_ref().map(shown_lack),
+                missing: pool.missing_prerequisite.as_ref().map(shown_prerequisite),
             }
         });
         let engines = survey.into_iter().flat_map(|survey| &survey.engines);
         let stores = survey.into_iter().flat_map(|survey| &survey.stores);
-        let ability = |name: &str, lack: &Option<MissingPrerequisite>| Ability {
+        let ability = |name: &str, missing: &Option<MissingPrerequisite>| Ability {
             name: name.to_owned(),
-            missing: lack.as_ref().map(shown_lack),
+            missing: missing.as_ref().map(shown_prerequisite),
         };
         HostStorage {
             host: self.host(host),
             active: self.is_active(host),
-            missing: self.compute.missing_for_containers(host).as_ref().map(shown_lack),
+            missing: self.compute.missing_for_containers(host).as_ref().map(shown_prerequisite),
             virtualization: survey.map(|survey| escape_for_display(&survey.virtualization.to_string())),
             virtualization_code: survey.map(|survey| virtualization_code(&survey.virtualization)),
             virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
-            engines: engines.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
-            stores: stores.map(|(kind, lack)| ability(kind.name(), lack)).collect(),
+            engines: engines.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
+            stores: stores.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
             pools: pools.collect(),
             awaited_pools: self
                 .compute
@@ -63,7 +63,7 @@ impl ComputeView<'_> {
         let surveys = hosts_for_servers(self.views).filter_map(|host| self.compute.survey_of(host).ok());
         let mut all: Vec<_> = surveys.flat_map(|survey| &survey.templates).collect();
         // Report a missing prerequisite only if no host can use the template.
-        all.sort_by_key(|template| (&template.name, template.engine, template.lack.is_some()));
+        all.sort_by_key(|template| (&template.name, template.engine, template.missing_prerequisite.is_some()));
         all.dedup_by_key(|template| (template.name.clone(), template.engine));
         let is_ready =
             hosts_for_servers(self.views).any(|host| self.compute.missing_for_containers(host).is_none());
@@ -72,7 +72,7 @@ impl ComputeView<'_> {
             items: all.into_iter().map(template).collect(),
             as_of: self.views.applied().get(),
             now: self.now.into(),
-            missing: self.compute.missing_for_containers(this).filter(|_| !is_ready).as_ref().map(shown_lack),
+            missing: self.compute.missing_for_containers(this).filter(|_| !is_ready).as_ref().map(shown_prerequisite),
         }
     }
 }
@@ -82,14 +82,14 @@ fn template(template: &event::Template) -> Template {
         name: escape_for_display(&template.name),
         engine: template.engine.name().into(),
         about: escape_for_display(&template.about),
-        missing: template.lack.as_ref().map(shown_lack),
+        missing: template.missing_prerequisite.as_ref().map(shown_prerequisite),
     }
 }
 
-fn shown_lack(lack: &MissingPrerequisite) -> Lack {
-    let what = escape_for_display(&lack.what);
-    let cause = LackSentence::recognise(&what).map(cause);
-    Lack { what, remedy: escape_for_display(&lack.remedy), cause }
+fn shown_prerequisite(missing: &MissingPrerequisite) -> Lack {
+    let what = escape_for_display(&missing.what);
+    let cause = PrerequisiteSentence::recognise(&what).map(cause);
+    Lack { what, remedy: escape_for_display(&missing.remedy), cause }
 }
 
 const fn virtualization_code(state: &Virtualization) -> VirtualizationCode {

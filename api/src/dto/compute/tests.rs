@@ -1,7 +1,7 @@
 //! The API's words against those of the log, from which the answers take them by name.
 
 use api_types::compute as dto;
-use engine_protocol::{FailureSentence, FallbackSentence, LackSentence};
+use engine_protocol::{FailureSentence, FallbackSentence, PrerequisiteSentence};
 use log_format::event;
 
 #[test]
@@ -20,7 +20,7 @@ fn the_api_knows_every_word_of_the_log() {
 #[test]
 fn the_api_knows_the_code_of_every_stored_sentence() {
     let codes = |all: &[(&'static str, &str)]| Vec::from_iter(all.iter().map(|(code, _)| *code));
-    assert_eq!(dto::LackCode::WORDS, codes(LackSentence::ALL));
+    assert_eq!(dto::LackCode::WORDS, codes(PrerequisiteSentence::ALL));
     assert_eq!(dto::FailureCode::WORDS, codes(FailureSentence::ALL));
     assert_eq!(dto::FallbackCode::WORDS, codes(FallbackSentence::ALL));
 }

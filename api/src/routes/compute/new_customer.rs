@@ -17,7 +17,7 @@ use log_format::event::{
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
 use projections::decide::{
-    CommandBody, ComputeCommand, CopiesLack, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
+    CommandBody, ComputeCommand, NoCopiesReason, NewVps, NicRequest, Part, PartitionCommand, Rights, SYSTEM,
     plain_email, plain_name, short_name,
 };
 use projections::read::ReadModels;
@@ -265,20 +265,20 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Partiti
     }
 }
 
-fn note_missing_job(lack: Option<CopiesLack>, is_backup: bool, rights: &Rights, added: &mut PartitionAdded) {
+fn note_missing_job(missing: Option<NoCopiesReason>, is_backup: bool, rights: &Rights, added: &mut PartitionAdded) {
     let (what, code) = match is_backup {
         true => ("no backup job", NoteCode::NoBackupJob),
         false => ("no replication job", NoteCode::NoReplicationJob),
     };
-    match lack {
-        Some(CopiesLack::CopiesOff) => {
+    match missing {
+        Some(NoCopiesReason::CopiesOff) => {
             add_note(added, code, what, "the defaults say that replication is off")
         }
-        Some(CopiesLack::BackupsOff) => add_note(added, code, what, "the defaults say that backups are off"),
-        Some(CopiesLack::NoOtherHost) => {
+        Some(NoCopiesReason::BackupsOff) => add_note(added, code, what, "the defaults say that backups are off"),
+        Some(NoCopiesReason::NoOtherHost) => {
             add_note(added, NoteCode::NoOtherHost, what, "there is no other host with a pool");
         }
-        Some(CopiesLack::NoDataset) => add_note(added, NoteCode::NoDataset, what, "there is no dataset"),
+        Some(NoCopiesReason::NoDataset) => add_note(added, NoteCode::NoDataset, what, "there is no dataset"),
         None => add_note(added, code, what, &why_left_out(rights, Privilege::ReplicationEdit)),
     }
 }

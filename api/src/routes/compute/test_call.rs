@@ -56,8 +56,8 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
 fn host_to_call_from(app: &App, id: VpsId) -> Result<HostId, Refused> {
     let compute = &app.ports.reads.views().compute;
     let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-    if let Some(lack) = compute.lack_of_test_call(vps) {
-        return Err(Refused::Conflict("no_test_call", lack));
+    if let Some(missing) = compute.why_no_test_call(vps) {
+        return Err(Refused::Conflict("no_test_call", missing));
     }
     if compute.state_of(vps) != VpsState::Running {
         return Err(Refused::Conflict("no_test_call", format!("{} does not run", vps.profile.name)));

@@ -136,7 +136,7 @@ fn surveys() -> Vec<Event> {
 }
 
 fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
-    let lack = || {
+    let missing = || {
         Some(MissingPrerequisite {
             what: "QEMU is missing".to_owned(),
             remedy: "apt install qemu".to_owned(),
@@ -144,11 +144,11 @@ fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
     };
     let [name, about, location] = ["debian", "Debian.", "/srv/pool"].map(str::to_owned);
     let survey = HostCapabilities {
-        engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, lack())],
-        stores: vec![(StoreKind::Btrfs, None), (StoreKind::Zfs, None), (StoreKind::Qcow2, lack())],
+        engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, missing())],
+        stores: vec![(StoreKind::Btrfs, None), (StoreKind::Zfs, None), (StoreKind::Qcow2, missing())],
         virtualization: Virtualization::Active,
-        templates: vec![Template { name, engine: EngineKind::Lxc, about, lack: None }],
-        pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, lack: None }],
+        templates: vec![Template { name, engine: EngineKind::Lxc, about, missing_prerequisite: None }],
+        pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, missing_prerequisite: None }],
     };
     let surveys = results.map(|virtualization| Some(HostCapabilities { virtualization, ..survey.clone() }));
     surveys.map(|survey| HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into()).into()

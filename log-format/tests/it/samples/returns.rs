@@ -162,9 +162,9 @@ fn encryption() -> Vec<Event> {
     let keys = vec![TunnelKey { generation: 3, public: [0x6b; 32] }];
     let lanes = (1..).zip([Some(Lane::Even), Some(Lane::Odd), None]);
     let tunnels = lanes.map(|(peer, lane)| TunnelEnd { peer: HostId::new(peer), lane }).collect();
-    let working = EncryptionObserved { host, seen: HostEncryption { lack: None, keys, tunnels } };
-    let lacking = EncryptionLack::ALL.map(|lack| {
-        EncryptionObserved { host, seen: HostEncryption { lack: Some(lack), ..HostEncryption::default() } }
+    let working = EncryptionObserved { host, seen: HostEncryption { obstacle: None, keys, tunnels } };
+    let lacking = EncryptionObstacle::ALL.map(|obstacle| {
+        EncryptionObserved { host, seen: HostEncryption { obstacle: Some(obstacle), ..HostEncryption::default() } }
             .into()
     });
     let chosen = Encrypt::ALL.map(|encrypt| EncryptionSet { encrypt, generation: 5 }.into());

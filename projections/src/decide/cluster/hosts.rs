@@ -370,8 +370,8 @@ fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: Sock
 /// The former id goes for ever: its vote and its keys count no more.
 fn replace(model: &Model, former: HostId, (host, role): (HostId, HostRole)) -> Result<Vec<Event>, Rejection> {
     let other_role = model.hosts.role(former).filter(|own| *own != role);
-    let hindrance = other_role.map(|own| format!("it was {}; join as that, or remove it first", own.name()));
-    if let Some(why) = hindrance.or_else(|| model.compute.hindrance_to_replace(former)) {
+    let obstacle = other_role.map(|own| format!("it was {}; join as that, or remove it first", own.name()));
+    if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
         let detail = format!("this machine cannot take the place of host {former}, since {why}");
         return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
     }

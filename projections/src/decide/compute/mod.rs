@@ -35,7 +35,7 @@ pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use copies::repositories::check_repository_location;
 pub(crate) use copies::routine::MAX_RESULTS;
 pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
-pub use customers::first_server::CopiesLack;
+pub use customers::first_server::NoCopiesReason;
 pub use customers::lifecycle::Contents;
 pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;
@@ -51,7 +51,7 @@ pub use failover::removal::HostTies;
 pub use jobs::batches::MAX_BATCH_SERVERS;
 pub use jobs::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
 pub use jobs::updates::{DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
-pub use networks::encryption::{TunnelState, lack_in_words};
+pub use networks::encryption::{TunnelState, obstacle_text};
 pub use networks::following::{Dependence, Follows, MoveWarning, Unreachable};
 pub use networks::paths::{PathTrouble, ProbeVerdict};
 pub use servers::certificates::{check_acme, foreign_name_in_words, plain_dns_name};
@@ -62,7 +62,7 @@ pub use servers::service::MAX_RESTARTS_WHEN_SILENT;
 pub use servers::shared::Recovery;
 pub use servers::spread::{MAX_BALANCE_MOVES, MoveReason};
 pub use servers::test_calls::{
-    RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, lack_of_test_account,
+    RecordedTestCall, TEST_CALL_RETRY, TestCalls, check_test_account, no_test_account_text,
 };
 pub use servers::tolls::TollGap;
 pub use sites::guards::dropped_settings;

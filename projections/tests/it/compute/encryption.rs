@@ -15,7 +15,7 @@ fn choose(encrypt: Encrypt) -> ComputeCommand {
 /// A host with keys that sends to one other by this lane.
 pub(super) fn sending(peer: HostId, lane: Option<Lane>) -> Report {
     let keys = [0, 1].map(|generation| TunnelKey { generation, public: [7; 32] }).into();
-    Report::Encryption(HostEncryption { lack: None, keys, tunnels: vec![TunnelEnd { peer, lane }] })
+    Report::Encryption(HostEncryption { obstacle: None, keys, tunnels: vec![TunnelEnd { peer, lane }] })
 }
 
 fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
@@ -58,11 +58,11 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
     cluster.grant(ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: None, rotates: true }));
     assert_eq!(planned(&cluster, PUBLIC).unwrap().generation, 3);
 
-    let lack = Some(EncryptionLack::Kernel);
+    let obstacle = Some(EncryptionObstacle::Kernel);
     cluster.report(
         TWO,
         Report::Encryption(HostEncryption {
-            lack,
+            obstacle,
             keys: Vec::new(),
             tunnels: vec![TunnelEnd { peer: ONE, lane: None }],
         }),
@@ -74,8 +74,8 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
 fn a_host_without_wireguard_stops_only_new_tunnels() {
     let mut cluster = Cluster::new();
     cluster.see(&[BridgeState::Missing; 3]);
-    let lack = Some(EncryptionLack::Kernel);
-    cluster.report(TWO, Report::Encryption(HostEncryption { lack, ..HostEncryption::default() }));
+    let obstacle = Some(EncryptionObstacle::Kernel);
+    cluster.report(TWO, Report::Encryption(HostEncryption { obstacle, ..HostEncryption::default() }));
     cluster.refuse(add_public(None), "cannot_encrypt", "has no WireGuard in its kernel; boot it with");
     cluster.grant(span("lan", true));
     cluster.grant(span("lan", false));

@@ -170,7 +170,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
 
 #[test]
 fn a_host_that_is_not_ready_names_the_command_that_helps() {
-    let lack = || {
+    let missing = || {
         Some(MissingPrerequisite {
             what: "LXC is not installed".to_owned(),
             remedy: "apt install lxc".to_owned(),
@@ -185,7 +185,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
             "`sudo palisade storage init --path FOLDER_ON_BTRFS`",
         ),
         (
-            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, lack())], ..survey() }),
+            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, missing())], ..survey() }),
             on_two.clone(),
             "`apt install lxc`",
         ),

@@ -49,7 +49,7 @@ impl Cluster {
 
     pub(super) fn share(&mut self, host: HostId, location: &str) {
         let (mut survey, location) = (survey(), location.to_owned());
-        survey.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, lack: None });
+        survey.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
         self.report(host, Report::Survey(Some(survey), 20));
     }
 

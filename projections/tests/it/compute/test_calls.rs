@@ -168,5 +168,5 @@ fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
     cluster.grant(cluster.set_test_account(account("199@pbx.example.com", "*43")));
     assert!(has_key(&cluster));
     cluster.grant(cluster.set_test_account(TestCallSetting::Off));
-    assert!(!has_key(&cluster) && cluster.state().lack_of_test_call(cluster.vps("pbx")).is_some());
+    assert!(!has_key(&cluster) && cluster.state().why_no_test_call(cluster.vps("pbx")).is_some());
 }

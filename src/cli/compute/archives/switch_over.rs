@@ -295,8 +295,8 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
         }
         match trial.see(finding, began.elapsed()) {
             Some(Ok(())) if !is_interrupted() => return Ok(()),
-            Some(Err(lack)) => {
-                return Err(format!("{} s after its start, {name} {lack}", began.elapsed().as_secs()));
+            Some(Err(missing)) => {
+                return Err(format!("{} s after its start, {name} {missing}", began.elapsed().as_secs()));
             }
             Some(Ok(())) | None => {}
         }

@@ -65,7 +65,7 @@ impl Trial {
         }
         self.has_booted |= finding != Finding::Absent;
         let lasted = waited.saturating_sub(self.finding.1);
-        let (lack, limit) = match (finding, self.boot_limit) {
+        let (missing, limit) = match (finding, self.boot_limit) {
             (Finding::Reached, _) => return Some(Ok(())),
             (Finding::NoGateway, _) if !self.needs_gateway => return Some(Ok(())),
             (Finding::Silent | Finding::Nearby, None) if STEADY_RUN <= lasted => return Some(Ok(())),
@@ -75,7 +75,7 @@ impl Trial {
             (Finding::Nearby, _) => ("answers no SIP from outside its subnet, and no phone", PHONE_WAIT),
             (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };
-        (limit <= lasted || LIMIT <= waited).then_some(Err(lack))
+        (limit <= lasted || LIMIT <= waited).then_some(Err(missing))
     }
 }
 

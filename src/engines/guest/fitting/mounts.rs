@@ -66,14 +66,14 @@ fn fitted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<St
                 && !["/boot", "/efi", "/proc", "/sys", "/dev", "/media"]
                     .iter()
                     .any(|own| folder.starts_with(own));
-            let lack = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
+            let missing = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
                 "; NO FILES of it have come"
             } else {
                 ""
             };
             changes.push(match kind {
                 "swap" => format!("set aside the swap space {source}"),
-                _ => format!("set aside the mount of {folder} from {source}{lack}"),
+                _ => format!("set aside the mount of {folder} from {source}{missing}"),
             });
         }
     }

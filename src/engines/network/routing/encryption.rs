@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
 use engine_protocol::{EncryptedPeer, Encryption};
-use log_format::event::{EncryptionLack, HostEncryption, Lane, Problem, TunnelEnd, TunnelKey};
+use log_format::event::{EncryptionObstacle, HostEncryption, Lane, Problem, TunnelEnd, TunnelKey};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
@@ -67,13 +67,13 @@ impl Encryptor {
         underlay: &Underlay,
         links: &[Link],
     ) -> (Layout, HostEncryption) {
-        let lack = wanted.and_then(|_| self.lack(underlay, links));
-        let possible = wanted.filter(|_| lack.is_none());
+        let obstacle = wanted.and_then(|_| self.obstacle(underlay, links));
+        let possible = wanted.filter(|_| obstacle.is_none());
         self.problem = self.advance(possible, underlay, links).err();
         let tunnelled = wanted.iter().flat_map(|wanted| &wanted.peers).map(|peer| peer.host);
         let tunnels = tunnelled.filter(|host| underlay.peers.contains_key(host));
         let mut seen = HostEncryption {
-            lack,
+            obstacle,
             keys: Vec::new(),
             tunnels: tunnels
                 .map(|peer| TunnelEnd { peer, lane: self.record.lanes.get(&peer).copied() })
@@ -84,18 +84,18 @@ impl Encryptor {
         (self.layout(wanted, underlay), seen)
     }
 
-    fn lack(&mut self, underlay: &Underlay, links: &[Link]) -> Option<EncryptionLack> {
+    fn obstacle(&mut self, underlay: &Underlay, links: &[Link]) -> Option<EncryptionObstacle> {
         if !program::is_installed("wg") {
-            return Some(EncryptionLack::Program);
+            return Some(EncryptionObstacle::Program);
         }
         if !self.kernel.is_some_and(|(has_it, at)| has_it || at.elapsed() < KERNEL_INTERVAL) {
             self.kernel = Some((wireguard::is_in_kernel(links), Instant::now()));
         }
         if matches!(self.kernel, Some((false, _))) {
-            return Some(EncryptionLack::Kernel);
+            return Some(EncryptionObstacle::Kernel);
         }
         // An address that is gone for a moment must not end the encryption.
-        (underlay.local.is_none() && self.record.lanes.is_empty()).then_some(EncryptionLack::Address)
+        (underlay.local.is_none() && self.record.lanes.is_empty()).then_some(EncryptionObstacle::Address)
     }
 
     /// A new key counts only once it is on the disk. A lane counts at once, since calls need it.

@@ -198,7 +198,7 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     };
     let known = MAGIC_NUMBERS.into_iter().find(|(_, offset, magic)| has(*offset, magic));
     let bytes = fs::metadata(&file).failed_to(format_args!("measure {}", file.display()))?.len();
-    if known.is_none() && zfs::lack().is_some() {
+    if known.is_none() && zfs::missing_prerequisite().is_some() {
         let file = quoted(file.display());
         return Err(invalid(format!(
             "{file} holds no pool of btrfs or ext4, and ZFS does not run here; {RIGHT_FORMS}"

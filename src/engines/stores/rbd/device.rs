@@ -38,7 +38,7 @@ fn run(command: &mut std::process::Command) -> Result<(), Problem> {
 }
 
 /// What this host lacks for a shared pool.
-pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
+pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
     let for_fuse = || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
     first_missing_program(&[("rbd", "ceph-common"), ("mkfs.btrfs", "btrfs-progs")])
         .or_else(|| for_fuse().filter(|_| !*HAS_KERNEL_RBD))

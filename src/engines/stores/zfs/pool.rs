@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use engine_protocol::{LackSentence, PoolFault};
+use engine_protocol::{PrerequisiteSentence, PoolFault};
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
@@ -79,7 +79,7 @@ pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem>
         Ok(Some(value)) => Ok((value.trim() == "on").then_some(PoolFault::ReadOnly)),
         Ok(None) => Ok(Some(PoolFault::Gone)),
         Err(_) if is_suspended(zpool_of(root)) => Ok(Some(PoolFault::ReadOnly)),
-        Err(problem) => lack().map(|_| Some(PoolFault::Gone)).ok_or(problem),
+        Err(problem) => missing_prerequisite().map(|_| Some(PoolFault::Gone)).ok_or(problem),
     }
 }
 
@@ -102,18 +102,18 @@ fn load_key_command(dataset: &str) -> Option<String> {
 }
 
 /// What this host is missing to use ZFS, with the command that fixes it.
-pub(in crate::stores) fn lack() -> Option<MissingPrerequisite> {
+pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
-        (LackSentence::NotInstalled.with(&[&"ZFS"]), install_command())
+        (PrerequisiteSentence::NotInstalled.with(&[&"ZFS"]), install_command())
     } else if succeeds("zpool", "list") {
         return None;
     } else if is_installed("zfs-fuse") {
-        (LackSentence::ZfsOff.with(&[]), "systemctl start zfs-fuse".to_owned())
+        (PrerequisiteSentence::ZfsOff.with(&[]), "systemctl start zfs-fuse".to_owned())
     } else if succeeds("modinfo", "zfs") {
-        (LackSentence::ZfsOff.with(&[]), "modprobe zfs".to_owned())
+        (PrerequisiteSentence::ZfsOff.with(&[]), "modprobe zfs".to_owned())
     } else {
-        (LackSentence::NoZfsModule.with(&[]), install_command())
+        (PrerequisiteSentence::NoZfsModule.with(&[]), install_command())
     };
     Some(MissingPrerequisite { what, remedy })
 }

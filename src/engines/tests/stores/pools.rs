@@ -65,7 +65,7 @@ fn a_pool_is_refused_where_it_could_do_harm() {
             refuse("a", StoreKind::Zfs, existing(place), reason);
         }
         let survey: Vec<_> =
-            pools.survey().into_iter().map(|pool| (pool.name, pool.location, pool.lack)).collect();
+            pools.survey().into_iter().map(|pool| (pool.name, pool.location, pool.missing_prerequisite)).collect();
         assert_eq!(
             survey,
             [("folder".into(), "/mnt/good".into(), None), ("dataset".into(), "tank".into(), None)]
@@ -152,10 +152,10 @@ fn a_pool_whose_disk_is_missing_says_so_and_returns_with_it() {
         let host = Host::new("a", StoreKind::Qcow2, &existing("/mnt/disk"));
         sh("mount -t tmpfs other /mnt/disk");
         let pools = Pools::open(host.client.directory()).unwrap();
-        assert_eq!(pools.survey()[0].lack.as_ref().unwrap().remedy, "mount -a");
+        assert_eq!(pools.survey()[0].missing_prerequisite.as_ref().unwrap().remedy, "mount -a");
         assert_eq!(pools.get(POOL).err().unwrap().code, ProblemCode::Missing);
         assert_eq!(sh("ls /mnt/disk; umount /mnt/disk"), "");
-        assert_eq!(pools.survey()[0].lack, None);
+        assert_eq!(pools.survey()[0].missing_prerequisite, None);
     });
 }
 

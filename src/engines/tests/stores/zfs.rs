@@ -185,10 +185,10 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
         sh("zpool export tank");
         let pools = Pools::open(b.client.directory()).unwrap();
         for (remedy, options) in [("zpool import tank", "-d /mnt"), ("zfs load-key tank/safe", "")] {
-            assert_eq!(pools.survey()[0].lack.as_ref().unwrap().remedy, remedy);
+            assert_eq!(pools.survey()[0].missing_prerequisite.as_ref().unwrap().remedy, remedy);
             sh(&format!("{remedy} {options}"));
         }
-        assert_eq!(pools.survey()[0].lack, None);
+        assert_eq!(pools.survey()[0].missing_prerequisite, None);
         b.assert_holds(2, &data);
     });
 }

@@ -9,7 +9,7 @@ use engine_protocol::{EchoAccount, EngineRequest, EngineResponse, Password, RunC
 use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
 use log_format::ids::{JobId, VpsId};
-use projections::decide::{Job, Report, TEST_CALL_RETRY, lack_of_test_account};
+use projections::decide::{Job, Report, TEST_CALL_RETRY, no_test_account_text};
 use projections::plan::checks::card_of;
 use tokio::time::{sleep, timeout};
 
@@ -43,7 +43,7 @@ impl EngineHost {
                 Ok(self.host.views().compute.judged_by_forwards(id, calls::rate_test_call(call)))
             }
             Ok(Err(problem)) if problem.code == ProblemCode::Missing => {
-                Err(Problem::new(ProblemCode::Missing, lack_of_test_account(&name)))
+                Err(Problem::new(ProblemCode::Missing, no_test_account_text(&name)))
             }
             Ok(Err(problem)) => Err(problem),
             Ok(Ok(_)) | Err(_) => Err(Problem::new(
@@ -58,8 +58,8 @@ impl EngineHost {
             let compute = &self.host.views().compute;
             let vps =
                 compute.vps(id).ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
-            if let Some(lack) = compute.lack_of_test_call(vps) {
-                return Err(Problem::new(ProblemCode::Invalid, lack));
+            if let Some(missing) = compute.why_no_test_call(vps) {
+                return Err(Problem::new(ProblemCode::Invalid, missing));
             }
             (compute.test_call_port(vps), compute.test_calls(id).setting.clone())
         };

@@ -53,9 +53,9 @@ pub(super) fn answer(
             |id| host.views().compute.vps(id).is_some_and(|vps| vps.place.host == host.identity.host);
         if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
         {
-            answer.lacks.extend(search.losses(since).gaps.into_iter().map(|lack| {
-                let (since, until) = ((lack.since != 0).then(|| time(lack.since)), Some(time(lack.until)));
-                (lack.host, CallGap { code: CallGapCode::NotCopied, since, until, ..CallGap::default() })
+            answer.lacks.extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
+                let (since, until) = ((missing_calls.since != 0).then(|| time(missing_calls.since)), Some(time(missing_calls.until)));
+                (missing_calls.host, CallGap { code: CallGapCode::NotCopied, since, until, ..CallGap::default() })
             }));
         }
         for gap in gaps(&search, question, since) {

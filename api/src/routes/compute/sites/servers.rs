@@ -41,13 +41,13 @@ struct Chosen {
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant.
 /// `lack` says what is wrong with another name.
-fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, lack: &str) -> Result<Chosen, ApiError> {
+fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> Result<Chosen, ApiError> {
     if form.all != form.vps.is_empty() {
         return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
     }
     let find = |typed: &String| {
         let found = known.iter().rfind(|(name, id)| name == typed || VpsId::parse(typed) == Some(*id));
-        let missing = || Refused::Conflict("not_at_site", format!("{} {lack}", quoted(typed)));
+        let missing = || Refused::Conflict("not_at_site", format!("{} {reason}", quoted(typed)));
         found.cloned().ok_or_else(missing)
     };
     let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));

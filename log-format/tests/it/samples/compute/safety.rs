@@ -199,7 +199,7 @@ pub(super) fn shared_pools() -> Vec<Event> {
     let (kind, [monitors, pool, user]) =
         (StoreKind::Rbd, ["192.0.2.1", "pbx", "palisade"].map(str::to_owned));
     let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
-    let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), lack: None }];
+    let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), missing_prerequisite: None }];
     let survey = Some(HostCapabilities {
         engines: Vec::new(),
         stores: Vec::new(),

@@ -55,7 +55,7 @@ impl Compute {
             && [&routine.from, &routine.to].into_iter().all(|place| {
                 self.point(id, routine.base, place).is_some()
                     && !self.is_away(place.host)
-                    && self.hindrance(place, &[]).is_none()
+                    && self.why_cannot_serve(place, &[]).is_none()
             })
             && !self.has_outdated_volume(id)
             && !self.is_in_update(id)

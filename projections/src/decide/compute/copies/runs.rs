@@ -314,8 +314,8 @@ impl Rules<'_> {
             (Destination::Host(..) | Destination::AnyHost(_), Some(kind)) if let Some(host) = host() => {
                 match self.compute.pool_of(host, kind) {
                     Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
-                    Err(lack) => {
-                        (vps.place.clone(), missing(self.host_not_ready_error(host, &lack).to_string()))
+                    Err(reason) => {
+                        (vps.place.clone(), missing(self.host_not_ready_error(host, &reason).to_string()))
                     }
                 }
             }

@@ -150,7 +150,7 @@ impl<'a> Rules<'a> {
                 self.compute
                     .survey_of(*host)
                     .map(drop)
-                    .map_err(|lack| self.host_not_ready_error(*host, &lack))
+                    .map_err(|missing| self.host_not_ready_error(*host, &missing))
             }
 
             (Destination::Site(site, keep), _)

@@ -62,7 +62,7 @@ impl Compute {
     fn pool_for_copy(&self, host: HostId, vps: &Vps) -> Option<PoolRef> {
         let pool = self.pool_of(host, self.store_of(vps)?).ok()?;
         let place = PoolRef { host, pool: pool.name.clone() };
-        (host != vps.place.host && !self.is_away(host) && self.hindrance(&place, &[]).is_none())
+        (host != vps.place.host && !self.is_away(host) && self.why_cannot_serve(&place, &[]).is_none())
             .then_some(place)
     }
 

@@ -13,7 +13,7 @@ const COPY_MINUTES: u16 = 60;
 
 /// Why a new server can get no copies of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CopiesLack {
+pub enum NoCopiesReason {
     /// The defaults say that copies to another host are off.
     CopiesOff,
     /// The defaults say that backups are off.
@@ -50,24 +50,24 @@ impl Compute {
     }
 
     /// The setting that gives a server such a job.
-    pub fn option_that_protects(&self, vps: &Vps, is_backup: bool) -> Result<VpsOption, CopiesLack> {
+    pub fn option_that_protects(&self, vps: &Vps, is_backup: bool) -> Result<VpsOption, NoCopiesReason> {
         if is_backup {
             return self.first_dataset().map(|name| VpsOption::Backup(BackupTo::Dataset(name.clone())));
         }
         if self.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
-            return Err(CopiesLack::CopiesOff);
+            return Err(NoCopiesReason::CopiesOff);
         }
         let option = VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES));
-        self.has_other_host_for(vps).then_some(option).ok_or(CopiesLack::NoOtherHost)
+        self.has_other_host_for(vps).then_some(option).ok_or(NoCopiesReason::NoOtherHost)
     }
 
-    fn first_dataset(&self) -> Result<&String, CopiesLack> {
+    fn first_dataset(&self) -> Result<&String, NoCopiesReason> {
         let is_open = |name: &&String| self.repository(name).is_none_or(|state| state.is_open);
         match self.defaults().map(|defaults| &defaults.backup) {
-            Some(BackupTo::Off) => Err(CopiesLack::BackupsOff),
+            Some(BackupTo::Off) => Err(NoCopiesReason::BackupsOff),
             Some(BackupTo::Dataset(name)) => Ok(name),
             Some(BackupTo::Default) | None => {
-                self.datasets().map(|dataset| &dataset.name).find(is_open).ok_or(CopiesLack::NoDataset)
+                self.datasets().map(|dataset| &dataset.name).find(is_open).ok_or(NoCopiesReason::NoDataset)
             }
         }
     }

@@ -77,7 +77,7 @@ impl Compute {
 
     /// Why a server in this pool and with these cards would not serve. The text continues a
     /// sentence that begins with the host's name.
-    pub(in crate::decide::compute) fn hindrance(&self, place: &PoolRef, cards: &[Nic]) -> Option<String> {
+    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, cards: &[Nic]) -> Option<String> {
         if self.fault_since(place.host, &HostFault::Stalled).is_some() {
             return Some("has stalled; look at the disk of its data directory".to_owned());
         }
@@ -85,7 +85,7 @@ impl Compute {
             return Some(format!("cannot write to its pool {}; see `palisade alerts`", place.pool));
         }
         if let Some(network) = self.missing_route(place.host, cards) {
-            return Some(self.route_lack(network));
+            return Some(self.why_cannot_route(network));
         }
         let (network, _) = self
             .lost_uplink(place.host, cards)
@@ -95,7 +95,7 @@ impl Compute {
     }
 
     /// What a host lacks that cannot route a network. The text follows the host's name.
-    pub fn route_lack(&self, network: &VpsNetwork) -> String {
+    pub fn why_cannot_route(&self, network: &VpsNetwork) -> String {
         match self.routing_of(network).on_move {
             Some(hook) => format!(
                 "lacks the hook {hook} of the network {}; as root, install it in /var/lib/palisade-engines/hooks there",

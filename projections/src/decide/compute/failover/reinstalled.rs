@@ -28,7 +28,7 @@ impl Compute {
     }
 
     /// Why another machine cannot take the place of a silent host now.
-    pub(in crate::decide) fn hindrance_to_replace(&self, host: HostId) -> Option<String> {
+    pub(in crate::decide) fn why_cannot_replace(&self, host: HostId) -> Option<String> {
         if let Some(vps) = self.servers_at(host).find(|vps| self.is_answering(vps.id)) {
             return Some(format!("its server {} still answers on the network", vps.profile.name));
         }

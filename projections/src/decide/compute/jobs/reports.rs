@@ -319,8 +319,8 @@ impl Rules<'_> {
             return Some(self.host_inactive_problem(lost));
         }
         let host = awaited.filter(|_| is_long_ago(job.started_at))?;
-        let lack = self.compute.survey_of(host).err()?;
-        Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &lack)))
+        let missing = self.compute.survey_of(host).err()?;
+        Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &missing)))
     }
 
     /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    ComputeEvent, Encrypt, EncryptionLack, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
+    ComputeEvent, Encrypt, EncryptionObstacle, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
     Lane, NetworkRoutingSet, Nic, Privilege, VpsNetwork,
 };
 use log_format::ids::HostId;
@@ -43,13 +43,13 @@ impl TunnelState {
 }
 
 /// What a host lacks, in words that follow its name, and the remedy.
-pub const fn lack_in_words(lack: EncryptionLack) -> (&'static str, &'static str) {
-    match lack {
-        EncryptionLack::Kernel => {
+pub const fn obstacle_text(obstacle: EncryptionObstacle) -> (&'static str, &'static str) {
+    match obstacle {
+        EncryptionObstacle::Kernel => {
             ("has no WireGuard in its kernel", "boot it with Debian's kernel, or another from Linux 5.6 on")
         }
-        EncryptionLack::Program => ("lacks the program wg", "run `apt install wireguard-tools` there"),
-        EncryptionLack::Address => (
+        EncryptionObstacle::Program => ("lacks the program wg", "run `apt install wireguard-tools` there"),
+        EncryptionObstacle::Address => (
             "has its cluster address on none of its interfaces, as behind NAT",
             "give the hosts cluster addresses that their interfaces have",
         ),
@@ -135,8 +135,8 @@ impl Compute {
     }
 
     /// The first of these hosts that cannot encrypt, and why.
-    pub fn first_lack(&self, hosts: impl IntoIterator<Item = HostId>) -> Option<(HostId, EncryptionLack)> {
-        hosts.into_iter().find_map(|host| Some((host, self.encryption_of(host)?.lack?)))
+    pub fn first_obstacle(&self, hosts: impl IntoIterator<Item = HostId>) -> Option<(HostId, EncryptionObstacle)> {
+        hosts.into_iter().find_map(|host| Some((host, self.encryption_of(host)?.obstacle?)))
     }
 
     pub(in crate::decide::compute) fn apply_encryption(
@@ -196,11 +196,11 @@ impl Rules<'_> {
     /// Passes a command's events on, unless they make a tunnel that a host could not encrypt.
     pub(super) fn refuse_exposed_tunnel(&self, events: Vec<Event>) -> Decided {
         let compute = self.compute;
-        let Some((host, lack)) = compute.first_lack(compute.tunnel_hosts()) else { return Ok(events) };
+        let Some((host, obstacle)) = compute.first_obstacle(compute.tunnel_hosts()) else { return Ok(events) };
         if compute.encrypts() == Encrypt::Never || !self.makes_tunnel(&events) {
             return Ok(events);
         }
-        let (what, remedy) = lack_in_words(lack);
+        let (what, remedy) = obstacle_text(obstacle);
         let detail = match self.is_provider() {
             true => format!(
                 "the tunnels of this network must be encrypted, but {} {what}; {remedy}, or accept clear \

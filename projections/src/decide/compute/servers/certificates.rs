@@ -171,19 +171,19 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid("name", &name, advice));
         }
         let events = self.certificate_changed(server, &name, CertificateChange::Add)?;
-        let lack = |detail: &str| Err(Refused::Conflict("refused", detail.to_owned()));
+        let missing = |detail: &str| Err(Refused::Conflict("refused", detail.to_owned()));
         if self.compute.acme().is_none() {
-            return lack(
+            return missing(
                 "the cluster has no authority for certificates; an administrator names one with `palisade certificate acme`",
             );
         }
         if self.compute.engine_hosts().next().is_none() {
-            return lack(
+            return missing(
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
             );
         }
         if server.is_some_and(|vps| self.compute.is_name_of_another(&name, &vps.profile.partition)) {
-            return lack(&foreign_name_in_words(&name));
+            return missing(&foreign_name_in_words(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|vps| vps.id) == id;
         let count: usize = self.compute.certificates().filter(is_own).map(|own| own.names.len()).sum();

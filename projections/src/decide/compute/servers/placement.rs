@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use engine_protocol::LackSentence;
+use engine_protocol::PrerequisiteSentence;
 use log_format::event::{
     CpuModel, EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind,
     VpsNetwork, VpsOption, VpsSpec,
@@ -86,7 +86,7 @@ fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
         StoreKind::Rbd => "--kind rbd --path CEPH_POOL --ceph-config FILE --ceph-keyring FILE",
     };
     missing_prerequisite(
-        &LackSentence::NoPool.with(&[&kind.name()]),
+        &PrerequisiteSentence::NoPool.with(&[&kind.name()]),
         &format!("sudo palisade storage init {options}"),
     )
 }
@@ -97,9 +97,9 @@ impl Compute {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.survey),
             Some(_) => {
-                Err(missing_prerequisite(LackSentence::ServiceSilent.text(), "sudo palisade storage init"))
+                Err(missing_prerequisite(PrerequisiteSentence::ServiceSilent.text(), "sudo palisade storage init"))
             }
-            None => Err(missing_prerequisite(LackSentence::NoService.text(), "sudo palisade setup")),
+            None => Err(missing_prerequisite(PrerequisiteSentence::NoService.text(), "sudo palisade setup")),
         }
     }
 
@@ -132,7 +132,7 @@ impl Compute {
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
         let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
         let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
-        let serves = !self.is_away(host) && self.hindrance(&place, needs.nics).is_none();
+        let serves = !self.is_away(host) && self.why_cannot_serve(&place, needs.nics).is_none();
         let is_exposed = needs.must_fit.is_some() && self.exposed_peer(host, needs.nics).is_some();
         (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
     }
@@ -149,8 +149,8 @@ impl Compute {
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
         let survey = self.survey_of(host)?;
         let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
-        if let Some(lack) = engine.and_then(|(_, lack)| lack.clone()) {
-            return Err(lack);
+        if let Some(missing) = engine.and_then(|(_, missing)| missing.clone()) {
+            return Err(missing);
         }
         if let Some(Source::Template(name)) = needs.source {
             let found =
@@ -158,7 +158,7 @@ impl Compute {
             let unknown = format!("it has no template {name} for {}", needs.engine.name());
             found
                 .ok_or_else(|| missing_prerequisite(&unknown, "palisade template list"))?
-                .lack
+                .missing_prerequisite
                 .clone()
                 .map_or(Ok(()), Err)?;
         }
@@ -195,19 +195,19 @@ fn first_usable_pool<'a>(
     pools: impl Iterator<Item = &'a Pool>,
     none: impl FnOnce() -> MissingPrerequisite,
 ) -> Result<&'a Pool, MissingPrerequisite> {
-    let pool = pools.min_by_key(|pool| pool.lack.is_some()).ok_or_else(none)?;
-    pool.lack.clone().map_or(Ok(pool), Err)
+    let pool = pools.min_by_key(|pool| pool.missing_prerequisite.is_some()).ok_or_else(none)?;
+    pool.missing_prerequisite.clone().map_or(Ok(pool), Err)
 }
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn host_not_ready_error(
         &self,
         host: HostId,
-        lack: &MissingPrerequisite,
+        missing: &MissingPrerequisite,
     ) -> Refused {
         let why = match self.model.is_witness(host) {
             true => "is a witness, which has no pools and no servers; choose another host".to_owned(),
-            false => format!("is not ready: {lack} there"),
+            false => format!("is not ready: {missing} there"),
         };
         Refused::Conflict("host_not_ready", format!("host {} {why}", self.host_name(host)))
     }
@@ -228,7 +228,7 @@ impl Rules<'_> {
         host: HostId,
     ) -> Result<&HostCapabilities, Refused> {
         self.need_active_host(host)?;
-        self.compute.survey_of(host).map_err(|lack| self.host_not_ready_error(host, &lack))
+        self.compute.survey_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
     }
 
     /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
@@ -256,7 +256,7 @@ impl Rules<'_> {
         }
         self.need_cpu_model(host, needs.cpu_model)?;
         let pool =
-            self.compute.pool_for(host, needs).map_err(|lack| self.host_not_ready_error(host, &lack))?;
+            self.compute.pool_for(host, needs).map_err(|missing| self.host_not_ready_error(host, &missing))?;
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
         networks.try_for_each(|network| self.need_bridge(network, host))?;
@@ -265,10 +265,10 @@ impl Rules<'_> {
             self.need_encrypted_tunnels(host, needs.nics)?;
         }
         let place = PoolRef { host, pool: pool.name.clone() };
-        if let Some(hindrance) = self.compute.hindrance(&place, needs.nics) {
+        if let Some(obstacle) = self.compute.why_cannot_serve(&place, needs.nics) {
             return Err(Refused::Conflict(
                 "host_not_ready",
-                format!("host {} {hindrance}", self.host_name(host)),
+                format!("host {} {obstacle}", self.host_name(host)),
             ));
         }
         needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)

@@ -77,8 +77,8 @@ impl Rules<'_> {
         let is_repeated = kind == StoreKind::Rbd && self.compute.is_shared(&place);
         let survey =
             if is_repeated { self.survey_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
-        if let Some((_, Some(lack))) = survey.stores.iter().find(|(store, _)| *store == kind) {
-            return Err(self.host_not_ready_error(place.host, lack));
+        if let Some((_, Some(missing))) = survey.stores.iter().find(|(store, _)| *store == kind) {
+            return Err(self.host_not_ready_error(place.host, missing));
         }
         self.start(None, place, JobKind::MakePool { kind, site })
     }

@@ -85,7 +85,7 @@ impl Compute {
 
     /// Why a server can get no test call, with the remedy. Only its host knows whether a container
     /// has the account of the templates.
-    pub fn lack_of_test_call(&self, vps: &Vps) -> Option<String> {
+    pub fn why_no_test_call(&self, vps: &Vps) -> Option<String> {
         let name = &vps.profile.name;
         let setting = &self.test_calls(vps.id).setting;
         if !self.has(Feature::TestCalls) {
@@ -95,7 +95,7 @@ impl Compute {
         } else if vps.profile.addresses().next().is_none() {
             Some(format!("{name} has no address that a phone could call"))
         } else if *setting == TestCallSetting::Template && vps.profile.engine != EngineKind::Lxc {
-            Some(lack_of_test_account(name))
+            Some(no_test_account_text(name))
         } else {
             None
         }
@@ -152,7 +152,7 @@ impl Compute {
     /// The call that a server's host should make by itself now, and the task that causes it.
     pub fn due_test_call(&self, vps: &Vps, now: Timestamp) -> Option<(TestCallOccasion, Option<JobId>)> {
         let serves = self.state_of(vps) == VpsState::Running && self.outages().open_of(vps.id).is_none();
-        if !serves || self.is_in_update(vps.id) || self.lack_of_test_call(vps).is_some() {
+        if !serves || self.is_in_update(vps.id) || self.why_no_test_call(vps).is_some() {
             return None;
         }
         if let Some(job) = self.task_without_test_call(vps, now) {
@@ -197,7 +197,7 @@ impl Compute {
 }
 
 /// What a user is told about a server without an account for test calls.
-pub fn lack_of_test_account(name: &str) -> String {
+pub fn no_test_account_text(name: &str) -> String {
     format!(
         "{name} has no account for test calls; give it one with \
          `palisade server test-call {name} --account 199 --echo 600 --password-stdin`"
@@ -231,7 +231,7 @@ impl Rules<'_> {
         job: Option<JobId>,
         call: TestCall,
     ) -> Option<Vec<Event>> {
-        let vps = self.compute.vps(id).filter(|vps| self.compute.lack_of_test_call(vps).is_none())?;
+        let vps = self.compute.vps(id).filter(|vps| self.compute.why_no_test_call(vps).is_none())?;
         let task = job.and_then(|job| self.compute.job(job)).filter(|task| task.vps() == Some(id));
         let is_at = |step| task.is_some_and(|task| task.step() == Some(step));
         let is_current = match occasion {

@@ -213,7 +213,7 @@ impl Rules<'_> {
         let pool = self
             .compute
             .pool_of(terms.host, store)
-            .map_err(|lack| self.host_not_ready_error(terms.host, &lack))?;
+            .map_err(|missing| self.host_not_ready_error(terms.host, &missing))?;
         Ok(PoolRef { host: terms.host, pool: pool.name.clone() })
     }
 

@@ -45,7 +45,7 @@ impl Arrival {
         let since = self.finding.filter(|(last, _)| *last == reach).map_or(waited, |(_, since)| since);
         self.finding = Some((reach, since));
         let has_lasted = since + self.patience <= waited || self.boot_limit + self.patience <= waited;
-        let (lack, is_over) = match reach {
+        let (missing, is_over) = match reach {
             Reach::Outside => return Some(Ok(())),
             Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),
             Reach::Nearby if !self.answered_unknown_sources => return Some(Ok(())),
@@ -56,7 +56,7 @@ impl Arrival {
             Reach::Ended => ("it no longer runs", has_lasted),
             Reach::Silent => ("it fails its check", self.boot_limit <= waited),
         };
-        is_over.then(|| Err(format!("{} s after its arrival, {lack}", waited.as_secs())))
+        is_over.then(|| Err(format!("{} s after its arrival, {missing}", waited.as_secs())))
     }
 }
 

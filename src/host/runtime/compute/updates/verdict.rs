@@ -59,7 +59,7 @@ impl Wait {
         let (before, now) = (self.before, serving(reply == HealthCheckResult::Answered, summary));
         self.silent_at = self.silent_at.or((reply == HealthCheckResult::Silent).then_some(asked_at));
         let (trunks, peers_limit) = (registered(summary, self.silent_at), self.check_limit + PEERS_LIMIT);
-        let (lack, limit) = if before.answers && !now.answers {
+        let (missing, limit) = if before.answers && !now.answers {
             ("it fails its check".to_owned(), self.check_limit)
         } else if trunks < before.trunks {
             (format!("{trunks} of its {} trunks have registered", before.trunks), peers_limit)
@@ -71,7 +71,7 @@ impl Wait {
             return (self.amiss_at + STEADY_FOR <= waited).then_some(Ok(()));
         };
         self.amiss_at = waited;
-        (limit <= waited).then(|| Err(format!("{} s after the command, {lack}", waited.as_secs())))
+        (limit <= waited).then(|| Err(format!("{} s after the command, {missing}", waited.as_secs())))
     }
 }
 

@@ -139,7 +139,7 @@ impl Stores {
         }
         let owner = self.host.views().compute.vps(told.vps).map(|vps| vps.place.host);
         let lost =
-            Vec::from_iter(told.lacks.iter().filter(|lack| lack.host != this && self.is_lost(lack.host)));
+            Vec::from_iter(told.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
         let Some(store) =
             store.as_mut().filter(|_| terms.keeps_calls() && terms.folder.partition == told.partition)
@@ -154,16 +154,16 @@ impl Stores {
             if owner == Some(from) {
                 lacks.clone_from(&told.lacks);
             } else if owner == Some(this) && told.is_whole {
-                lacks.retain(|lack| lack.host != from || !told.has_let_go);
-                for lack in lost {
-                    let is_known = lacks.iter().any(|own| (own.host, own.until) == (lack.host, lack.until));
-                    lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*lack }));
+                lacks.retain(|missing_calls| missing_calls.host != from || !told.has_let_go);
+                for missing_calls in lost {
+                    let is_known = lacks.iter().any(|own| (own.host, own.until) == (missing_calls.host, missing_calls.until));
+                    lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*missing_calls }));
                 }
                 if let Some(copied) = told.copied
-                    && let Some(lack) = lacks.iter_mut().rfind(|lack| lack.host == copied.host)
-                    && (lack.since + 1..lack.until).contains(&copied.until)
+                    && let Some(missing_calls) = lacks.iter_mut().rfind(|missing_calls| missing_calls.host == copied.host)
+                    && (missing_calls.since + 1..missing_calls.until).contains(&copied.until)
                 {
-                    (lack.since, lack.open_since) = (copied.until, copied.open_since);
+                    (missing_calls.since, missing_calls.open_since) = (copied.until, copied.open_since);
                 }
             }
         })
@@ -173,9 +173,9 @@ impl Stores {
     pub(super) fn note_arrival(&self, vps: VpsId, former: HostId) -> io::Result<()> {
         let copied = lock(&self.copies).copied(vps).filter(|copied| copied.host == former);
         let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
-        let lack = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
+        let missing_calls = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
         match (self.terms(vps).filter(Terms::keeps_calls), self.sensors.calls.store().as_mut()) {
-            (Some(terms), Some(store)) => store.change_gaps(&terms.folder, |lacks| lacks.push(lack)),
+            (Some(terms), Some(store)) => store.change_gaps(&terms.folder, |lacks| lacks.push(missing_calls)),
             _ => Ok(()),
         }
     }
@@ -185,7 +185,7 @@ impl Stores {
         let (terms, mut store) = (self.terms(vps), self.sensors.calls.store());
         let Some((terms, store)) = terms.zip(store.as_mut()) else { return Ok(()) };
         let lost = Vec::from_iter(
-            store.gaps(&terms.folder).iter().map(|lack| lack.host).filter(|host| self.is_lost(*host)),
+            store.gaps(&terms.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),
         );
         lost.into_iter()
             .try_for_each(|host| store.cut(&terms.folder, host, terms.retention, self.host.clocks.system()))
