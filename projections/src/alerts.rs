@@ -37,7 +37,7 @@ use log_format::event::{Alert, AlertSubject, HostFault, Subject, SubjectKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-pub use self::affected::{Affected, Fate, affected, headline};
+pub use self::affected::{Affected, FailoverOutcome, affected, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
 pub use self::fraud::{is_thief, origin_of_fraud};
 pub use self::list::{findings, is_orphan, open, open_about, recorded};

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Channel, Compute, FailoverHold, Follows, Need, Survival, Vps};
+use crate::decide::{Channel, Compute, FailoverHold, Follows, ManualReason, Survival, Vps};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
@@ -128,7 +128,7 @@ pub struct HostForecast<'a> {
     /// Whether the other hosts could still decide.
     pub keeps_majority: bool,
     /// Its servers, in the order of a failover.
-    pub fates: Vec<(&'a Vps, Survival<'a>)>,
+    pub outcomes: Vec<(&'a Vps, Survival<'a>)>,
     /// Those that would fail over to a host that lacks the memory which they use.
     pub short_of_memory: Vec<VpsId>,
 }
@@ -140,10 +140,10 @@ impl HostForecast<'_> {
         shown: Hosting<'_>,
         cluster: &ClusterView,
         vps: &Vps,
-        fate: Survival<'_>,
+        outcome: Survival<'_>,
     ) -> Option<GapKind> {
         let lacks_memory = || self.short_of_memory.contains(&vps.id).then_some(GapKind::NoRoom);
-        gap_of_fate(shown, cluster, vps, fate).or_else(lacks_memory)
+        gap_of_outcome(shown, cluster, vps, outcome).or_else(lacks_memory)
     }
 }
 
@@ -247,7 +247,7 @@ impl<'a> Readiness<'a> {
             Vec::from_iter(hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)));
         for host in &mut hosts {
             host.short_of_memory = memory::short_of_memory(host, memory);
-            host.fates.retain(|(vps, _)| sees(vps));
+            host.outcomes.retain(|(vps, _)| sees(vps));
         }
         let is_backed_up = |vps: &&Vps| {
             sees(vps)
@@ -259,10 +259,10 @@ impl<'a> Readiness<'a> {
             Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|vps| backed_up(shown, vps)));
         let alerts = AlertReach::of(shown);
 
-        let fates =
-            hosts.iter().flat_map(|host| host.fates.iter().map(move |(vps, fate)| (host, *vps, *fate)));
-        let found = fates
-            .filter_map(|(host, vps, fate)| Some((host.gap_of(shown, cluster, vps, fate)?, vps)))
+        let outcomes =
+            hosts.iter().flat_map(|host| host.outcomes.iter().map(move |(vps, outcome)| (host, *vps, *outcome)));
+        let found = outcomes
+            .filter_map(|(host, vps, outcome)| Some((host.gap_of(shown, cluster, vps, outcome)?, vps)))
             .chain(
                 shown
                     .compute
@@ -290,16 +290,16 @@ impl<'a> Readiness<'a> {
 pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
     let is_out = |own| own == host || shown.compute.fault_since(own, &HostFault::Stalled).is_some();
     let keeps_majority = cluster.keeps_majority_without(is_out);
-    let fates = shown.compute.forecast(host, keeps_majority, shown.now);
-    HostForecast { host, keeps_majority, fates, short_of_memory: Vec::new() }
+    let outcomes = shown.compute.forecast(host, keeps_majority, shown.now);
+    HostForecast { host, keeps_majority, outcomes, short_of_memory: Vec::new() }
 }
 
 /// Why a server with this fate would not be back by itself.
-pub fn gap_of_fate(
+pub fn gap_of_outcome(
     shown: Hosting<'_>,
     cluster: &ClusterView,
     vps: &Vps,
-    fate: Survival<'_>,
+    outcome: Survival<'_>,
 ) -> Option<GapKind> {
     let compute = shown.compute;
     let is_copied = || {
@@ -307,20 +307,20 @@ pub fn gap_of_fate(
             plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, vps)
         })
     };
-    Some(match fate {
+    Some(match outcome {
         Survival::FailsOver(_) => return gap_of_address(shown, vps),
         Survival::SwitchedOff(_) => return None,
-        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unreached_standby(compute, vps).is_some() =>
         {
             GapKind::StandbyUnreached
         }
-        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unfit_standby(compute, vps).is_some() =>
         {
             GapKind::StandbyUnfit
         }
-        Survival::NoCopy | Survival::NeedsPerson(_, Need::Held(FailoverHold::NoTarget))
+        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if compute.is_shared(&vps.place) =>
         {
             GapKind::PoolNotShared
@@ -336,9 +336,9 @@ pub fn gap_of_fate(
         Survival::NoCopy if vps.safety.copies.is_some() => GapKind::NoCopy,
         Survival::NoCopy => GapKind::NotCopied,
         Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => GapKind::TooFewHosts,
-        Survival::NeedsPerson(_, Need::NoMajority) => GapKind::NoMajority,
-        Survival::NeedsPerson(_, Need::Manual) => GapKind::Manual,
-        Survival::NeedsPerson(_, Need::Held(hold)) => match hold {
+        Survival::NeedsPerson(_, ManualReason::NoMajority) => GapKind::NoMajority,
+        Survival::NeedsPerson(_, ManualReason::Manual) => GapKind::Manual,
+        Survival::NeedsPerson(_, ManualReason::Held(hold)) => match hold {
             FailoverHold::NoLease => GapKind::NoLease,
             FailoverHold::ManyHosts | FailoverHold::Repeated => GapKind::Held,
             FailoverHold::NoTarget => GapKind::NoCopy,
@@ -393,11 +393,11 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
     let all = || {
         hosts
             .iter()
-            .flat_map(|host| &host.fates)
-            .filter_map(|(vps, fate)| Some((*vps, fate, shown.compute.forwards_of(vps.id)?)))
+            .flat_map(|host| &host.outcomes)
+            .filter_map(|(vps, outcome)| Some((*vps, outcome, shown.compute.forwards_of(vps.id)?)))
     };
-    let tied = BTreeMap::from_iter(all().filter_map(|(vps, fate, own)| {
-        let stays = vps.is_on && !matches!(fate, Survival::FailsOver(_));
+    let tied = BTreeMap::from_iter(all().filter_map(|(vps, outcome, own)| {
+        let stays = vps.is_on && !matches!(outcome, Survival::FailsOver(_));
         (stays && shown.compute.forwarding_host(own) == Some(vps.place.host))
             .then_some((own.outside.address, vps.id))
     }));
@@ -420,7 +420,7 @@ fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(Ga
             },
         )
     };
-    let coming = host.fates.iter().filter(|(_, fate)| matches!(fate, Survival::FailsOver(_)));
+    let coming = host.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
     let late = coming.map(|(vps, _)| *vps).filter(|vps| {
         let outside = vps.forwards().filter(|own| own.host.is_none()).map(|own| own.outside.address);
         vps.profile.addresses().map(|own| own.address).chain(outside).any(&mut is_beyond)

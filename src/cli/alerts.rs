@@ -110,9 +110,9 @@ fn row(row: &AffectedServer) -> Option<String> {
         .point_age_seconds
         .map(|age| format!(", recovery point {} old", seconds_in_words(age)))
         .unwrap_or_default();
-    let (name, fate) =
+    let (name, outcome) =
         (format!("{} ({})", row.server.name, row.partition), spaced(row.fate.as_ref()?.as_str()));
-    Some(format!("\n    {}", plain(&format!("{name:<32} {fate}{to}{hold}{age}"))))
+    Some(format!("\n    {}", plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))))
 }
 
 /// One line for each alert, with its remedy. Alerts that differ only in their subject share one.

@@ -6,7 +6,7 @@ use api_types::compute::VpsName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
-use projections::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
+use projections::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
 use projections::decide::Rights;
 
 use super::compute::{ComputeView, escape_for_display};
@@ -122,8 +122,8 @@ impl ComputeView<'_> {
             server: VpsName::new(row.server.id, &row.server.name),
             partition: row.server.partition.clone(),
             partition_display_name: self.display_name(&row.server.partition),
-            fate: row.fate.map(|fate| fate.name().into()),
-            to: row.fate.and_then(Fate::target).map(|host| self.host(host)),
+            fate: row.outcome.map(|outcome| outcome.name().into()),
+            to: row.outcome.and_then(FailoverOutcome::target).map(|host| self.host(host)),
             point_age_seconds: row.point_age.map(|age| age.as_secs()),
             hold: row.hold.map(|hold| hold.name().into()),
         }

@@ -6,7 +6,7 @@ use log_format::event::{Alert, JobKind, Point, Subject};
 use log_format::ids::HostId;
 
 use super::AlertKind;
-use crate::decide::{FailoverHold, Job, Outage, Vps};
+use crate::decide::{FailoverHold, Job, OutageReason, Vps};
 use crate::read::Hosting;
 
 /// A longer text gives way to the title of its kind.
@@ -24,7 +24,7 @@ const OUTAGES: [AlertKind; 7] = [
 
 /// What becomes of a server whose host does not serve it. The order is that of a sentence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fate {
+pub enum FailoverOutcome {
     /// The cluster brings it to this host.
     FailsOver(HostId),
     /// A person has this host take it over.
@@ -41,7 +41,7 @@ pub enum Fate {
     StaysPluggedIn,
 }
 
-impl Fate {
+impl FailoverOutcome {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -84,7 +84,7 @@ pub struct Affected<'a> {
     /// The server.
     pub server: &'a Subject,
     /// What becomes of it, in an open alert about its host or its pool.
-    pub fate: Option<Fate>,
+    pub outcome: Option<FailoverOutcome>,
     /// How old the recovery point for its takeover was when the trouble began.
     pub point_age: Option<Duration>,
     /// Why it does not fail over by itself, although its job says so.
@@ -97,14 +97,14 @@ pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<
         alert.host.filter(|_| is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)));
     let row = |server: &'a Subject| {
         let vps = host.and(shown.compute.vps(server.id));
-        let (fate, point) = vps.zip(host).map(|(vps, host)| fate_of(shown, vps, host)).unzip();
+        let (outcome, point) = vps.zip(host).map(|(vps, host)| outcome_of(shown, vps, host)).unzip();
         let since = vps.and_then(|vps| shown.compute.outage_of(vps)).map_or(alert.since, |(_, since)| since);
         let since = shown.compute.unanswered_since(server.id).map_or(since, |silent| silent.max(since));
         let hold = vps.and_then(|vps| shown.compute.failover_of(vps, shown.now)?.err());
-        Affected { server, fate, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
+        Affected { server, outcome, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
     };
     let mut rows = Vec::from_iter(alert.servers.iter().map(row));
-    rows.sort_by_key(|row| (row.fate, &row.server.name));
+    rows.sort_by_key(|row| (row.outcome, &row.server.name));
     rows
 }
 
@@ -115,9 +115,9 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
         Some(kind) => format!("{}: {}", alert.subject.name, kind.title()),
         None => trouble.to_owned(),
     };
-    let fates = Vec::from_iter(rows.iter().filter_map(|row| row.fate));
+    let outcomes = Vec::from_iter(rows.iter().filter_map(|row| row.outcome));
     let groups =
-        fates.chunk_by(|one, other| one.name() == other.name()).enumerate().filter_map(|(place, group)| {
+        outcomes.chunk_by(|one, other| one.name() == other.name()).enumerate().filter_map(|(place, group)| {
             let noun = match (place, group.len()) {
                 (0, 1) => " server",
                 (0, _) => " servers",
@@ -130,29 +130,29 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
 }
 
 /// The fate of a server of this host, with the recovery point from which it would start.
-pub(super) fn fate_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (Fate, Option<&'a Point>) {
+pub(super) fn outcome_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (FailoverOutcome, Option<&'a Point>) {
     let compute = shown.compute;
     if vps.place.host != host {
-        return (Fate::HasLeft(vps.place.host), None);
+        return (FailoverOutcome::HasLeft(vps.place.host), None);
     }
     let is_leaving = |job: &&Job| job.vps() == Some(vps.id) && compute.is_failover(job);
     if let Some(job) = compute.takeover_of(vps).or_else(|| compute.open_jobs().find(is_leaving))
         && let Some(to) = job.work.target()
     {
-        let fate = if compute.is_failover(job) { Fate::FailsOver(to.host) } else { Fate::TakenOver(to.host) };
+        let outcome = if compute.is_failover(job) { FailoverOutcome::FailsOver(to.host) } else { FailoverOutcome::TakenOver(to.host) };
         let point = if let JobKind::Takeover { point, .. } = job.work { Some(point) } else { None };
-        return (fate, point.and_then(|point| compute.point(vps.id, point, to)));
+        return (outcome, point.and_then(|point| compute.point(vps.id, point, to)));
     }
     let (outage, is_leased) =
         (compute.outage_of(vps).map(|(outage, _)| outage), compute.is_leased(vps) && compute.has_lease(vps));
     match (compute.failover_of(vps, shown.now), outage, compute.best_recovery(vps)) {
-        (_, None, _) if compute.is_answering(vps.id) => (Fate::StaysPluggedIn, None),
-        (_, Some(Outage::Host), _) if shown.may_run_on(vps) => (Fate::Unknown, None),
-        (Some(Ok(at)), Some(Outage::Uplink), _) => (Fate::FailsOver(at.host), None),
-        (Some(Ok(at)), ..) => (Fate::FailsOver(at.host), at.point),
-        (_, Some(Outage::Uplink), _) => (Fate::NeedsPerson, None),
-        (_, Some(Outage::Host), _) if shown.is_active(host) && !is_leased => (Fate::StaysPluggedIn, None),
-        (.., Some(at)) => (Fate::NeedsPerson, at.point),
-        (.., None) => (Fate::NoPoint, None),
+        (_, None, _) if compute.is_answering(vps.id) => (FailoverOutcome::StaysPluggedIn, None),
+        (_, Some(OutageReason::Host), _) if shown.may_run_on(vps) => (FailoverOutcome::Unknown, None),
+        (Some(Ok(at)), Some(OutageReason::Uplink), _) => (FailoverOutcome::FailsOver(at.host), None),
+        (Some(Ok(at)), ..) => (FailoverOutcome::FailsOver(at.host), at.point),
+        (_, Some(OutageReason::Uplink), _) => (FailoverOutcome::NeedsPerson, None),
+        (_, Some(OutageReason::Host), _) if shown.is_active(host) && !is_leased => (FailoverOutcome::StaysPluggedIn, None),
+        (.., Some(at)) => (FailoverOutcome::NeedsPerson, at.point),
+        (.., None) => (FailoverOutcome::NoPoint, None),
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::affected::{Fate, fate_of};
+use super::affected::{FailoverOutcome, outcome_of};
 use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Dependence, FailoverHold, Job, Vps};
 use crate::plan::lapses::FAULT_SETTLES;
@@ -24,41 +24,41 @@ const MAX_REASON_CHARACTERS: usize = 250;
 
 /// Adds to the alert about a host that is down what becomes of each of its servers, and the
 /// commands that a person needs. The servers have been off the network since `since`.
-pub(super) fn with_fates(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
+pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|vps| vps.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
-    let mut fates: BTreeMap<(Fate, bool), Vec<String>> = BTreeMap::new();
+    let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
     let (mut needs_force, mut may_need_person) = (false, false);
     for vps in &all {
-        let (fate, point) = fate_of(shown, vps, host);
+        let (outcome, point) = outcome_of(shown, vps, host);
         let since = shown.compute.unanswered_since(vps.id).unwrap_or(since);
         let age = point.map(|point| seconds_in_words(since.since(point.taken_at).as_secs()));
         let age = age.map(|age| format!(" (recovery point {age} old)")).unwrap_or_default();
-        let answers = fate == Fate::StaysPluggedIn && shown.compute.is_answering(vps.id);
-        may_need_person |= fate == Fate::Unknown && shown.compute.best_recovery(vps).is_some();
-        fates.entry((fate, answers)).or_default().push(format!("{}{age}", vps.profile.name));
-        needs_force |= fate == Fate::NeedsPerson && !shown.compute.has_lease(vps);
+        let answers = outcome == FailoverOutcome::StaysPluggedIn && shown.compute.is_answering(vps.id);
+        may_need_person |= outcome == FailoverOutcome::Unknown && shown.compute.best_recovery(vps).is_some();
+        outcomes.entry((outcome, answers)).or_default().push(format!("{}{age}", vps.profile.name));
+        needs_force |= outcome == FailoverOutcome::NeedsPerson && !shown.compute.has_lease(vps);
     }
     let name = shown.host_name(host);
-    if fates.contains_key(&(Fate::NeedsPerson, false)) {
+    if outcomes.contains_key(&(FailoverOutcome::NeedsPerson, false)) {
         alert.remedy += &format!("; {}", takeover_remedy(&name, needs_force));
     } else if may_need_person {
         alert.remedy += &format!("; if its servers do not answer, {}", takeover_remedy(&name, false));
     }
-    if fates.contains_key(&(Fate::NoPoint, false)) {
+    if outcomes.contains_key(&(FailoverOutcome::NoPoint, false)) {
         alert.remedy +=
             "; if it stays away, switch it off, and delete and restore the servers without a recovery point";
     }
     if shown.compute.abandoned_on(host).any(|(id, _)| shown.compute.vps(id).is_none()) {
         alert.remedy += "; deleted servers may still run there, so switch it off or connect it again";
     }
-    if fates.keys().any(|(fate, _)| *fate < Fate::NoPoint) {
+    if outcomes.keys().any(|(outcome, _)| *outcome < FailoverOutcome::NoPoint) {
         alert.remedy += &format!(
             "; once it works again, `palisade server failback --all-of {name}` brings its servers back"
         );
     }
-    let groups = Vec::from_iter(fates.into_iter().map(|((fate, answers), names)| {
-        let words = fate_in_words(shown, fate, answers, names.len());
+    let groups = Vec::from_iter(outcomes.into_iter().map(|((outcome, answers), names)| {
+        let words = outcome_text(shown, outcome, answers, names.len());
         (names, format!(" {words}"))
     }));
     with_servers(with_error(alert, &groups_in_words(&groups)), all.into_iter())
@@ -90,18 +90,18 @@ pub(super) fn taken_over<'a>(
         .filter(move |vps| has_left(vps, host))
 }
 
-fn fate_in_words(shown: Hosting<'_>, fate: Fate, answers: bool, servers: usize) -> String {
+fn outcome_text(shown: Hosting<'_>, outcome: FailoverOutcome, answers: bool, servers: usize) -> String {
     let verb = |one, many| if servers == 1 { one } else { many };
     let name = |host| shown.host_name(host);
-    match fate {
-        Fate::FailsOver(to) => format!("{} over to {} automatically", verb("fails", "fail"), name(to)),
-        Fate::TakenOver(to) => format!("{} being taken over by {}", verb("is", "are"), name(to)),
-        Fate::HasLeft(to) => format!("{} taken over by {}", verb("was", "were"), name(to)),
-        Fate::NeedsPerson => format!("{} for a manual takeover", verb("waits", "wait")),
-        Fate::Unknown => format!("may still run, and {} not been probed yet", verb("has", "have")),
-        Fate::StaysPluggedIn if answers => verb("answers and runs on", "answer and run on").to_owned(),
-        Fate::StaysPluggedIn => format!("{} not self-fenced", verb("is", "are")),
-        Fate::NoPoint => format!("{} no recovery point that another host could start", verb("has", "have")),
+    match outcome {
+        FailoverOutcome::FailsOver(to) => format!("{} over to {} automatically", verb("fails", "fail"), name(to)),
+        FailoverOutcome::TakenOver(to) => format!("{} being taken over by {}", verb("is", "are"), name(to)),
+        FailoverOutcome::HasLeft(to) => format!("{} taken over by {}", verb("was", "were"), name(to)),
+        FailoverOutcome::NeedsPerson => format!("{} for a manual takeover", verb("waits", "wait")),
+        FailoverOutcome::Unknown => format!("may still run, and {} not been probed yet", verb("has", "have")),
+        FailoverOutcome::StaysPluggedIn if answers => verb("answers and runs on", "answer and run on").to_owned(),
+        FailoverOutcome::StaysPluggedIn => format!("{} not self-fenced", verb("is", "are")),
+        FailoverOutcome::NoPoint => format!("{} no recovery point that another host could start", verb("has", "have")),
     }
 }
 

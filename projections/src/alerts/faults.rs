@@ -3,7 +3,7 @@
 use log_format::event::{Alert, HostFault};
 use log_format::ids::HostId;
 
-use super::failover::{taken_over, with_fates};
+use super::failover::{taken_over, with_outcomes};
 use super::{About, AlertKind, Findings, with_servers};
 use crate::read::Hosting;
 
@@ -26,7 +26,7 @@ fn stalled(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
         format!("{} has stalled; it answers, but cannot write its log or renew its leases", about.name());
     let remedy = "look at the disk of its data directory, with `dmesg` there";
     let alert = Alert { since, ..about.alert(AlertKind::HostStalled, &text, remedy) };
-    Some(if shown.compute.has_leases(host) { with_fates(shown, alert, host, since) } else { alert })
+    Some(if shown.compute.has_leases(host) { with_outcomes(shown, alert, host, since) } else { alert })
 }
 
 fn uplinks(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {

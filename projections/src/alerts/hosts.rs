@@ -10,7 +10,7 @@ use log_format::event::{Absence, Alert, EnforcementMode, SubjectKind, TestOutcom
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use super::failover::with_fates;
+use super::failover::with_outcomes;
 use crate::cluster_view::{ClusterView, HostView};
 use crate::read::Hosting;
 
@@ -103,7 +103,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     };
     let long_lease = long_lease.filter(|until| *until <= shown.now);
     match shown.compute.down_since(host.id) {
-        Some(_) => with_fates(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
+        Some(_) => with_outcomes(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
         // Until the log has the host as silent, no failover is planned.
         None => with_servers(alert, running()),
     }
@@ -139,9 +139,9 @@ fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
         with_servers(alert(&text), shown.compute.servers().filter(|vps| vps.is_on && vps.place.host == host))
     } else if !unplugged.is_empty() {
         let which = if kept.is_empty() { "its replicated" } else { "some of its" };
-        with_fates(shown, alert(&format!("{text}, so {which} servers are self-fenced")), host, since)
+        with_outcomes(shown, alert(&format!("{text}, so {which} servers are self-fenced")), host, since)
     } else {
-        with_fates(shown, alert(&text), host, since)
+        with_outcomes(shown, alert(&text), host, since)
     };
     Some(alert).filter(|alert| !alert.servers.is_empty())
 }

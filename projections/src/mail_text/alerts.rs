@@ -4,7 +4,7 @@ use log_format::event::{Alert, ComputeEvent, Event, MailEvent, SubjectKind};
 use log_format::time::{Timestamp, seconds_in_words};
 
 use super::{RenderedMail, Writer, visible};
-use crate::alerts::{Affected, AlertKind, Fate, affected, headline, sentence};
+use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
 use crate::read::Hosting;
 
 /// The most alerts that a mail spells out.
@@ -57,10 +57,10 @@ impl Writer<'_> {
         };
         // A sentence would name each server twice, so an alert with fates has a table instead.
         let rows = affected(Hosting::new(self.views, at), first, !is_over);
-        let has_fates = rows.iter().any(|row| row.fate.is_some());
-        let lead = if has_fates { format!("{}.", plain(&headline(first, &rows))) } else { words(first) };
+        let has_outcomes = rows.iter().any(|row| row.outcome.is_some());
+        let lead = if has_outcomes { format!("{}.", plain(&headline(first, &rows))) } else { words(first) };
         let mut mail = self.new_mail(&title(first, is_over), at, lead);
-        if has_fates {
+        if has_outcomes {
             mail = self.with_table(mail, first, &rows, at);
         }
         if let Some(detail) = subject_detail(first, others.len()) {
@@ -79,7 +79,7 @@ impl Writer<'_> {
         for alert in others.iter().take(MAX_ALERTS_IN_A_MAIL) {
             let rows = affected(Hosting::new(self.views, at), alert, !is_over);
             let is_in_table =
-                has_fates && alert.host == first.host && rows.iter().any(|row| row.fate.is_some());
+                has_outcomes && alert.host == first.host && rows.iter().any(|row| row.outcome.is_some());
             mail = mail.note(if is_in_table {
                 format!("{}.", plain(&headline(alert, &[])))
             } else {
@@ -104,8 +104,8 @@ impl Writer<'_> {
             [
                 visible(&row.server.name),
                 visible(&row.server.partition),
-                row.fate.map_or("is deleted", |fate| fate.in_words(1)).to_owned(),
-                row.fate.and_then(Fate::target).map(|host| self.host_name(host)).unwrap_or_default(),
+                row.outcome.map_or("is deleted", |outcome| outcome.in_words(1)).to_owned(),
+                row.outcome.and_then(FailoverOutcome::target).map(|host| self.host_name(host)).unwrap_or_default(),
                 row.point_age.map(|age| seconds_in_words(age.as_secs())).unwrap_or_default(),
             ]
         };

@@ -12,7 +12,7 @@ use log_format::event::{HostFault, JobKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Job, Outage, Report, Vps};
+use crate::decide::{Compute, Job, OutageReason, Report, Vps};
 
 /// How long a lost uplink or a broken pool lasts before servers leave. By then the other hosts have
 /// reported it too, if they share it.
@@ -72,13 +72,13 @@ impl Lapses {
         // servers.
         let is_due = |vps: &&Vps| {
             let has_waited = match compute.outage_of(vps) {
-                Some((Outage::Host, _)) => {
+                Some((OutageReason::Host, _)) => {
                     self.is_off_network(compute, vps, leader)
                         && compute.awaited_until(vps.place.host).is_none_or(|end| end <= leader.log_now)
                 }
-                Some((Outage::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
+                Some((OutageReason::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
                 // A switch or a router that returns does so for one host after the other.
-                Some((Outage::Uplink, since)) => {
+                Some((OutageReason::Uplink, since)) => {
                     FAULT_SETTLES <= leader.log_now.since(since.max(compute.uplink_back_at()))
                 }
                 None => false,

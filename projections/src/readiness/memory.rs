@@ -30,8 +30,8 @@ pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) ->
     let uses = BTreeMap::from_iter(source.servers.iter().copied());
     let mut arrived = BTreeMap::<HostId, u64>::new();
     let mut short = Vec::new();
-    for (vps, fate) in &death.fates {
-        let Survival::FailsOver(at) = fate else { continue };
+    for (vps, outcome) in &death.outcomes {
+        let Survival::FailsOver(at) = outcome else { continue };
         let Some(target) = memory.get(&at.host) else { continue };
         let Some(bytes) = uses.get(&vps.id) else { continue };
         let sum = arrived.entry(at.host).or_default();

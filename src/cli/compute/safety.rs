@@ -70,7 +70,7 @@ pub(super) fn copy_now(target: &VpsWaitArguments, verb: &str) -> Result<(), Fail
 }
 
 /// What becomes of a server, as the end of a sentence about its host's death.
-fn fate_in_words(own: &ServerSurvival) -> String {
+fn outcome_text(own: &ServerSurvival) -> String {
     let (to, reason) =
         (text_or_empty(own.to.as_ref().map(|to| &to.name)), text_or_empty(own.reason.as_ref()));
     let age = seconds_in_words(own.loss_seconds.unwrap_or_default());
@@ -120,7 +120,7 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
         format!("it {} on the phones' network", if answers { "answers" } else { "is silent" })
     });
     vec![
-        ("if its host dies", survival.map(fate_in_words).unwrap_or_default()),
+        ("if its host dies", survival.map(outcome_text).unwrap_or_default()),
         ("fence", fence_in_words(vps)),
         ("standbys find", asked.unwrap_or_default()),
         ("backup tested", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),

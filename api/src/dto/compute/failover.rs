@@ -5,7 +5,7 @@ use api_types::Time;
 use api_types::compute::{FailoverState, TaskWait, VpsFailover, WaitCode, seconds_in_words};
 use log_format::event::{JobKind, Step};
 use log_format::time::Timestamp;
-use projections::decide::{Job, Outage, Vps};
+use projections::decide::{Job, OutageReason, Vps};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
@@ -16,7 +16,7 @@ impl ComputeView<'_> {
     pub(super) fn failover(self, vps: &Vps) -> Option<VpsFailover> {
         let outcome = self.compute.failover_of(vps, self.now)?;
         let detail = match outcome {
-            Ok(at) if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) => {
+            Ok(at) if matches!(self.compute.outage_of(vps), Some((OutageReason::Uplink, _))) => {
                 format!("it moves to host {}, which reaches its network", self.host_name(at.host))
             }
             Ok(at)

@@ -8,7 +8,7 @@ use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use projections::alerts::AlertKind;
 use projections::decide::{Survival, Vps};
-use projections::readiness::{BackupState, backup_state, forecast, gap_of_fate};
+use projections::readiness::{BackupState, backup_state, forecast, gap_of_outcome};
 
 use super::ComputeView;
 use crate::ports::ClusterView;
@@ -105,17 +105,17 @@ impl<'a> ComputeView<'a> {
     /// The servers on the hosts of these that would be back by themselves, and be reached.
     pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<VpsId> {
         let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.vps.place.host));
-        let fates = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).fates);
-        self.surviving(fates, cluster)
+        let outcomes = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
+        self.surviving(outcomes, cluster)
     }
 
     pub(super) fn surviving(
         self,
-        fates: impl Iterator<Item = (&'a Vps, Survival<'a>)>,
+        outcomes: impl Iterator<Item = (&'a Vps, Survival<'a>)>,
         cluster: &ClusterView,
     ) -> BTreeSet<VpsId> {
-        let back = fates.filter(|(vps, fate)| {
-            matches!(fate, Survival::FailsOver(_)) && gap_of_fate(self.hosting, cluster, vps, *fate).is_none()
+        let back = outcomes.filter(|(vps, outcome)| {
+            matches!(outcome, Survival::FailsOver(_)) && gap_of_outcome(self.hosting, cluster, vps, *outcome).is_none()
         });
         back.map(|(vps, _)| vps.id).collect()
     }

@@ -30,7 +30,7 @@ fn outlook(host: HostReadiness) -> HostOutlook {
 impl ComputeView<'_> {
     pub(crate) fn overview(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Overview {
         let found = readiness::Readiness::measured(self.hosting, cluster, memory, |vps| sees(rights, vps));
-        let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.fates).copied(), cluster);
+        let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.outcomes).copied(), cluster);
         // The gaps about the death of a host come first.
         let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
         let Readiness { hosts, backups, alerts, gaps, defaults, .. } =
@@ -75,13 +75,13 @@ impl ComputeView<'_> {
         rights: &Rights,
     ) -> HostUsage {
         let (mut death, capacity) = (forecast(self.hosting, cluster, host), self.compute.capacity_of(host));
-        death.fates.retain(|(vps, _)| sees(rights, vps));
+        death.outcomes.retain(|(vps, _)| sees(rights, vps));
         let rows = self.rows(self.compute.servers_at(host).filter(|vps| sees(rights, vps)));
         HostUsage {
             host: self.host(host),
             active: self.is_active(host),
             draining: self.compute.is_draining(host),
-            health: health_of_rows(&rows, &self.surviving(death.fates.iter().copied(), cluster)),
+            health: health_of_rows(&rows, &self.surviving(death.outcomes.iter().copied(), cluster)),
             processors: load.processors.or(capacity.map(|own| own.processors)),
             cpu_percent: load.cpu_percent,
             memory_bytes: load.memory_bytes.or(capacity.map(|own| own.memory_bytes)),

@@ -10,7 +10,7 @@ use log_format::ids::VpsId;
 use projections::cluster_view::ClusterView;
 use projections::decide::{DefaultsChange, Rights, Safety, Survival, Vps};
 use projections::readiness::{
-    self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_fate,
+    self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
 };
 
 use super::ComputeView;
@@ -118,12 +118,12 @@ impl ComputeView<'_> {
 
     pub(super) fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
         let servers =
-            Vec::from_iter(host.fates.iter().map(|(vps, fate)| {
-                self.survival(vps, *fate, host.gap_of(self.hosting, cluster, vps, *fate))
+            Vec::from_iter(host.outcomes.iter().map(|(vps, outcome)| {
+                self.survival(vps, *outcome, host.gap_of(self.hosting, cluster, vps, *outcome))
             }));
-        let those = |fate: SurvivalFate| {
-            let with_fate = host.fates.iter().zip(&servers).filter(|(_, own)| own.fate == fate);
-            names(with_fate.map(|((vps, _), _)| *vps))
+        let those = |outcome: SurvivalFate| {
+            let with_outcome = host.outcomes.iter().zip(&servers).filter(|(_, own)| own.fate == outcome);
+            names(with_outcome.map(|((vps, _), _)| *vps))
         };
         HostReadiness {
             id: host.host.to_string(),
@@ -139,22 +139,22 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn survival_of(self, vps: &Vps, cluster: &ClusterView) -> Option<ServerSurvival> {
-        let fates = forecast(self.hosting, cluster, vps.place.host).fates;
-        let (_, fate) = fates.into_iter().find(|(other, _)| other.id == vps.id)?;
-        Some(self.survival(vps, fate, gap_of_fate(self.hosting, cluster, vps, fate)))
+        let outcomes = forecast(self.hosting, cluster, vps.place.host).outcomes;
+        let (_, outcome) = outcomes.into_iter().find(|(other, _)| other.id == vps.id)?;
+        Some(self.survival(vps, outcome, gap_of_outcome(self.hosting, cluster, vps, outcome)))
     }
 
-    fn survival(self, vps: &Vps, fate: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
+    fn survival(self, vps: &Vps, outcome: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
         ServerSurvival {
             name: vps.profile.name.clone(),
-            fate: match fate {
+            fate: match outcome {
                 Survival::FailsOver(_) => SurvivalFate::FailsOver,
                 Survival::NeedsPerson(..) => SurvivalFate::NeedsPerson,
                 Survival::NoCopy => SurvivalFate::NoCopy,
                 Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
             },
-            to: fate.recovery().map(|at| self.host(at.host)),
-            loss_seconds: fate
+            to: outcome.recovery().map(|at| self.host(at.host)),
+            loss_seconds: outcome
                 .recovery()
                 .map(|at| at.point.map_or(0, |point| self.now.since(point.taken_at).as_secs().max(1))),
             gap: gap.map(|gap| gap.name().into()),

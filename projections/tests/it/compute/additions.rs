@@ -40,8 +40,8 @@ impl Cluster {
         let now = self.world.now;
         let answer = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true);
         let mut lines = BTreeMap::new();
-        for (vps, fate) in answer.hosts.iter().flat_map(|host| &host.fates) {
-            let point = if let Survival::FailsOver(at) = fate { at.point } else { None };
+        for (vps, outcome) in answer.hosts.iter().flat_map(|host| &host.outcomes) {
+            let point = if let Survival::FailsOver(at) = outcome { at.point } else { None };
             let gaps = answer.gaps.iter().filter(|gap| gap.servers.iter().any(|other| other.id == vps.id));
             let line = Line {
                 loss: point.map(|point| now.since(point.taken_at).as_secs()),

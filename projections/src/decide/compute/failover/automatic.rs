@@ -11,7 +11,7 @@ use log_format::event::{
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
-use super::faults::Outage;
+use super::faults::OutageReason;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Needs;
@@ -89,7 +89,7 @@ impl ScheduleState {
 /// An outage that has happened, or one that is only supposed.
 #[derive(Clone, Copy)]
 pub(super) struct Failure<'a> {
-    pub(super) outage: Outage,
+    pub(super) outage: OutageReason,
     pub(super) since: Timestamp,
     /// When the server's host was last heard, if it is silent.
     pub(super) heard: Option<Timestamp>,
@@ -123,14 +123,14 @@ impl Compute {
         now: Timestamp,
     ) -> Option<Result<Recovery<'a>, FailoverHold>> {
         let (outage, since) = self.outage_of(vps).filter(|_| vps.is_on)?;
-        if outage == Outage::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
+        if outage == OutageReason::Uplink && !self.has_uplink_anywhere(&vps.profile.nics) {
             return None;
         }
 
         let is_busy = |job: &Job| {
             job.vps() == Some(vps.id)
                 && (job.creates_server()
-                    || (outage == Outage::Uplink && job.changes_host())
+                    || (outage == OutageReason::Uplink && job.changes_host())
                     || matches!(job.work, JobKind::Takeover { .. } | JobKind::Delete))
         };
         let (heard, booked) = (self.silent.get(&vps.place.host).copied(), |host| self.booked_memory(host));
@@ -146,7 +146,7 @@ impl Compute {
     /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
     pub fn gives_way(&self, job: &Job) -> bool {
         let outage = job.vps().and_then(|id| self.outage_of(self.vps(id)?));
-        job.is_failover() && !matches!(outage, Some((Outage::Pool, _)))
+        job.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
     }
 
     /// Whether a failover has lost its cause, and its successor does not run yet. The source then
@@ -156,7 +156,7 @@ impl Compute {
         if log_format::planted::is_on("returning_source_loses") {
             return false;
         }
-        let is_down = |vps: &Vps| matches!(self.outage_of(vps), Some((Outage::Host, _)));
+        let is_down = |vps: &Vps| matches!(self.outage_of(vps), Some((OutageReason::Host, _)));
         self.gives_way(job)
             && matches!(job.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
             && job.vps().and_then(|id| self.vps(id)).is_some_and(|vps| !is_down(vps))
@@ -198,10 +198,10 @@ impl Compute {
             !points.is_empty() || self.plans_of(vps).any(|plan| is_automatic(plan) && would_copy(plan));
         is_chosen.then(|| match (self.reason_to_hold(vps, failure, now), failure.outage) {
             (Some(hold), _) => Err(hold),
-            (None, Outage::Uplink) => {
+            (None, OutageReason::Uplink) => {
                 self.point_at_host_for_move(vps, points, failure.since).map(Recovery::from)
             }
-            (None, Outage::Host | Outage::Pool) => {
+            (None, OutageReason::Host | OutageReason::Pool) => {
                 self.failover_point(vps, points, failure).map(Recovery::from)
             }
         })
@@ -222,7 +222,7 @@ impl Compute {
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
         // In the other outages its host stops the server itself.
-        if failure.outage == Outage::Host && !self.has_lease(vps) {
+        if failure.outage == OutageReason::Host && !self.has_lease(vps) {
             Some(if self.is_tied_to_host(vps) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
         } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(vps.place.host, heard)) {
             Some(FailoverHold::ManyHosts)
@@ -311,7 +311,7 @@ impl Compute {
     fn sharing_host<'a>(&'a self, vps: &'a Vps, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
         let Failure { outage, since, booked, .. } = failure;
         let mut all = Vec::from_iter(self.sharing_hosts(vps).filter(|own| self.could_take_over(vps, *own)));
-        all.retain(|own| outage != Outage::Uplink || !self.is_draining(own.host));
+        all.retain(|own| outage != OutageReason::Uplink || !self.is_draining(own.host));
         all.retain(|own| self.could_ask(vps, own.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
         all.retain(|own| !self.would_be_cut_off(vps, own.host));
@@ -405,7 +405,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn fail_over(&self, id: VpsId) -> Option<Vec<Event>> {
         let vps = self.compute.vps(id)?;
         let Recovery { host, point, .. } = self.compute.failover_of(vps, self.now.log)?.ok()?;
-        if matches!(self.compute.outage_of(vps), Some((Outage::Uplink, _))) {
+        if matches!(self.compute.outage_of(vps), Some((OutageReason::Uplink, _))) {
             return self.move_vps(id, Some(host)).ok();
         }
         self.take_over(id, (host, point.map(|point| point.id)), false, FAILOVER_REASON.to_owned()).ok()

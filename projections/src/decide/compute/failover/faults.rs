@@ -15,7 +15,7 @@ const REPORTS_APART: Duration = Duration::from_secs(20);
 
 /// Why a server cannot serve on its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outage {
+pub enum OutageReason {
     /// Its host renews no leases.
     Host,
     /// Its pool is gone, or takes no writes.
@@ -119,21 +119,21 @@ impl Compute {
 
     /// The gravest reason for which a server cannot serve on its host, and since when. A trouble of
     /// Ceph is none, since it would follow the server.
-    pub fn outage_of(&self, vps: &Vps) -> Option<(Outage, Timestamp)> {
+    pub fn outage_of(&self, vps: &Vps) -> Option<(OutageReason, Timestamp)> {
         let host = vps.place.host;
         // A server that phones reach is served, whatever has become of Palisade on its host.
         let is_served = self.is_answering(vps.id);
         #[cfg(bug = "answering_server_fails_over")]
         let is_served = is_served && !log_format::planted::is_on("answering_server_fails_over");
         let down_since = self.down_since(host).filter(|_| !is_served);
-        (down_since.map(|since| (Outage::Host, since)))
+        (down_since.map(|since| (OutageReason::Host, since)))
             .or_else(|| {
                 Some((
-                    Outage::Pool,
+                    OutageReason::Pool,
                     self.pool_broken_since(&vps.place).filter(|_| !self.is_shared(&vps.place))?,
                 ))
             })
-            .or_else(|| Some((Outage::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
+            .or_else(|| Some((OutageReason::Uplink, self.lost_uplink(host, &vps.profile.nics)?.1)))
     }
 
     /// When a host last got a lost uplink back. Others that lack theirs may be about to follow.

@@ -7,7 +7,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::automatic::{FailoverHold, Failure};
-use super::faults::Outage;
+use super::faults::OutageReason;
 use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::{Compute, Vps};
 
@@ -17,7 +17,7 @@ pub enum Survival<'a> {
     /// It would be back by itself, at this place.
     FailsOver(Recovery<'a>),
     /// It would wait for a person, who could start it at this place.
-    NeedsPerson(Recovery<'a>, Need),
+    NeedsPerson(Recovery<'a>, ManualReason),
     /// No other host could start it.
     NoCopy,
     /// It is switched off, and could start at this place.
@@ -26,7 +26,7 @@ pub enum Survival<'a> {
 
 /// Why a server would wait for a person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need {
+pub enum ManualReason {
     /// The other hosts would have no majority.
     NoMajority,
     /// Its failover is not automatic.
@@ -35,7 +35,7 @@ pub enum Need {
     Held(FailoverHold),
 }
 
-impl Need {
+impl ManualReason {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -68,23 +68,23 @@ impl Compute {
         {
             let booked = |own| memory.get(&own).copied().unwrap_or_default();
             let failure =
-                Failure { outage: Outage::Host, since, heard: Some(since), booked: &booked, naming: &naming };
+                Failure { outage: OutageReason::Host, since, heard: Some(since), booked: &booked, naming: &naming };
             let usable = self.recoveries(vps).filter(|own| self.could_take_over(vps, *own));
-            let fate = match (
+            let outcome = match (
                 usable.min_by_key(|own| own.point.map(|point| self.is_outdated(point))),
                 self.failover_after(vps, failure, now),
             ) {
                 (None, _) => Survival::NoCopy,
                 (Some(at), _) if !vps.is_on => Survival::SwitchedOff(at),
-                (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, Need::NoMajority),
-                (Some(at), None) => Survival::NeedsPerson(at, Need::Manual),
-                (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, Need::Held(hold)),
+                (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, ManualReason::NoMajority),
+                (Some(at), None) => Survival::NeedsPerson(at, ManualReason::Manual),
+                (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, ManualReason::Held(hold)),
                 (Some(_), Some(Ok(at))) => Survival::FailsOver(at),
             };
-            if let Survival::FailsOver(at) = fate {
+            if let Survival::FailsOver(at) = outcome {
                 *memory.entry(at.host).or_default() += vps.profile.memory_bytes;
             }
-            fates.push((vps, fate));
+            fates.push((vps, outcome));
         }
         fates
     }

@@ -3,7 +3,7 @@
 
 use log_format::event::{Event, Feature, JobKind, JobOutcome, ProblemCode, Step};
 
-use super::faults::Outage;
+use super::faults::OutageReason;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
@@ -62,7 +62,7 @@ impl Rules<'_> {
     /// never cancelled.
     pub(super) fn keeps_jobs_in_failover(&self, vps: &Vps) -> bool {
         self.compute.has(Feature::CallsSpared)
-            && matches!(self.compute.outage_of(vps), Some((Outage::Host, _)))
+            && matches!(self.compute.outage_of(vps), Some((OutageReason::Host, _)))
             && self.jobs_on(vps.id).all(Job::can_wait_for_failover)
     }
 

@@ -57,7 +57,7 @@ impl Compute {
 
     /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
     /// its source has told of the deletion. A recovered cluster has only found the backups.
-    fn knows_fate_of(&self, id: VpsId) -> bool {
+    fn is_accounted_for(&self, id: VpsId) -> bool {
         let is_taken_here = |point: &Point| {
             !matches!(point.keeper, SnapshotPurpose::FromSite(_))
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
@@ -72,7 +72,7 @@ impl Compute {
     /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster
     /// cannot see it. An isolated copy is no exception, since it may get an address later.
     pub(in crate::decide::compute) fn spare_unseen_original(&self, spec: &mut VpsSpec, of: VpsId) {
-        if self.has(Feature::AddressProbes) && !self.knows_fate_of(of) {
+        if self.has(Feature::AddressProbes) && !self.is_accounted_for(of) {
             spec.set(VpsOption::Trunks(Trunks::Off));
         }
     }

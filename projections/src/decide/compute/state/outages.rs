@@ -18,7 +18,7 @@ use super::job::Job;
 use super::usage::{MAX_MONTHS, Month, UsageBook};
 use super::{Compute, Vps};
 use crate::alert_kinds::AlertKind;
-use crate::decide::compute::failover::faults::Outage;
+use crate::decide::compute::failover::faults::OutageReason;
 
 /// The most ended outages that the state keeps. The sums of the months count those that are gone.
 const MAX_ENDED_OUTAGES: usize = 20_000;
@@ -361,13 +361,13 @@ impl Compute {
         let is_of_host = self.outages.open_of(id).is_some_and(|open| {
             open.job.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
         });
-        match self.outage_of(vps).filter(|(outage, _)| *outage != Outage::Pool) {
+        match self.outage_of(vps).filter(|(outage, _)| *outage != OutageReason::Pool) {
             Some((outage, since)) => {
                 let has_lapsed = self.is_leased(vps)
                     && self.has_lease(vps)
                     && !self.is_kept_by_gateway(vps)
                     && self.leases_of(vps.place.host).long_lease().is_zero();
-                let is_known = outage == Outage::Uplink || has_lapsed || self.unanswered_since(id).is_some();
+                let is_known = outage == OutageReason::Uplink || has_lapsed || self.unanswered_since(id).is_some();
                 self.begin_outage(id, cause_of(outage), served_until.unwrap_or(since))?.is_observed |=
                     is_known;
             }
@@ -391,11 +391,11 @@ impl Compute {
     }
 }
 
-const fn cause_of(outage: Outage) -> OutageCause {
+const fn cause_of(outage: OutageReason) -> OutageCause {
     match outage {
-        Outage::Host => OutageCause::HostDown,
-        Outage::Pool => OutageCause::PoolFailed,
-        Outage::Uplink => OutageCause::Network,
+        OutageReason::Host => OutageCause::HostDown,
+        OutageReason::Pool => OutageCause::PoolFailed,
+        OutageReason::Uplink => OutageCause::Network,
     }
 }
 

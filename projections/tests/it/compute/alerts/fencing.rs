@@ -1,7 +1,7 @@
 //! What alerts and `readiness` say of servers that their gateway fences, and of those that it does
 //! not.
 
-use projections::alerts::{Fate, off_network};
+use projections::alerts::{FailoverOutcome, off_network};
 use projections::decide::ProbeVerdict;
 use projections::readiness::{GapKind, Readiness, left_to_majority};
 
@@ -57,8 +57,8 @@ fn stop_palisade(scene: &mut Scene) {
     scene.cluster.lose(ONE);
 }
 
-fn fates(scene: &Scene, alert: &Alert) -> Vec<Fate> {
-    affected(scene.shown(), alert, true).iter().filter_map(|row| row.fate).collect()
+fn outcomes(scene: &Scene, alert: &Alert) -> Vec<FailoverOutcome> {
+    affected(scene.shown(), alert, true).iter().filter_map(|row| row.outcome).collect()
 }
 
 #[test]
@@ -76,18 +76,18 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
     for (kind, fail) in failures {
         let mut scene = armed();
         fail(&mut scene);
-        assert_eq!(fates(&scene, &scene.listed(kind).unwrap()), [Fate::Unknown], "{kind:?}");
+        assert_eq!(outcomes(&scene, &scene.listed(kind).unwrap()), [FailoverOutcome::Unknown], "{kind:?}");
 
         ask(&mut scene, true);
         let alert = scene.listed(kind).unwrap();
-        assert_eq!(fates(&scene, &alert), [Fate::StaysPluggedIn], "{kind:?}");
+        assert_eq!(outcomes(&scene, &alert), [FailoverOutcome::StaysPluggedIn], "{kind:?}");
         assert_eq!(alert.error, "pbx answers and runs on");
         assert!(!alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"), "{alert:?}");
         assert_eq!(off_network(scene.cluster.state(), scene.cluster.vps("pbx"), None), None);
 
         ask(&mut scene, false);
         let alert = scene.listed(kind).unwrap();
-        assert_eq!((alert.severity, fates(&scene, &alert)), (Severity::Critical, vec![Fate::FailsOver(TWO)]));
+        assert_eq!((alert.severity, outcomes(&scene, &alert)), (Severity::Critical, vec![FailoverOutcome::FailsOver(TWO)]));
     }
 }
 
@@ -99,7 +99,7 @@ fn a_long_lease_neither_ends_a_fenced_server_nor_hides_its_silence() {
     let alert = scene.listed(AlertKind::HostInactive).unwrap();
     assert!(alert.text.ends_with("; its servers answer and run on") && alert.servers.is_empty(), "{alert:?}");
     ask(&mut scene, false);
-    assert_eq!(fates(&scene, &scene.listed(AlertKind::HostInactive).unwrap()), [Fate::FailsOver(TWO)]);
+    assert_eq!(outcomes(&scene, &scene.listed(AlertKind::HostInactive).unwrap()), [FailoverOutcome::FailsOver(TWO)]);
     scene.cluster.note_fault(TWO, HostFault::Stalled, true);
     assert!(scene.listed(AlertKind::FailoverHeld).is_some());
 }

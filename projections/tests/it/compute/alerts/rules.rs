@@ -1,7 +1,7 @@
 //! What ends an alert and what does not, which side it blames, and what it says of servers.
 
 use log_format::outcomes::{OfficesGone, Outcome};
-use projections::alerts::{About, Affected, Fate, PhoneFacts, ServerCondition, ServerFacts, Side};
+use projections::alerts::{About, Affected, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side};
 use projections::host_status::Danger;
 use projections::readiness::AlertReach;
 
@@ -184,7 +184,7 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
 }
 
 #[test]
-fn the_headline_of_a_dead_host_counts_the_fates_of_its_servers() {
+fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     let manual = cluster.create(NewVps { host: Some(ONE), ..new("manual") });
     let only = |vps| Schedule { selection: Selection::Listed(vec![vps]), ..geo(2) };
@@ -201,14 +201,14 @@ fn the_headline_of_a_dead_host_counts_the_fates_of_its_servers() {
     let servers = affected(scene.shown(), &alert, true);
     // Entries of one moment are nanoseconds apart, so ages are rounded.
     let seconds = |row: &Affected<'_>| row.point_age.map(|age| age.as_secs_f64().round());
-    let fates = servers.iter().map(|row| (row.server.name.as_str(), row.fate.unwrap(), seconds(row)));
+    let outcomes = servers.iter().map(|row| (row.server.name.as_str(), row.outcome.unwrap(), seconds(row)));
     let age = Some(SET_UP_PATIENCE.as_secs_f64());
     assert_eq!(
-        Vec::from_iter(fates),
+        Vec::from_iter(outcomes),
         [
-            ("pbx", Fate::FailsOver(TWO), age),
-            ("manual", Fate::NeedsPerson, age),
-            ("bare", Fate::NoPoint, None)
+            ("pbx", FailoverOutcome::FailsOver(TWO), age),
+            ("manual", FailoverOutcome::NeedsPerson, age),
+            ("bare", FailoverOutcome::NoPoint, None)
         ]
     );
     assert_eq!(
@@ -219,7 +219,7 @@ fn the_headline_of_a_dead_host_counts_the_fates_of_its_servers() {
 
     scene.cluster.fail_over();
     let servers = affected(scene.shown(), &alert, true);
-    assert_eq!(servers[0].fate, Some(Fate::HasLeft(TWO)));
+    assert_eq!(servers[0].outcome, Some(FailoverOutcome::HasLeft(TWO)));
 }
 
 #[test]

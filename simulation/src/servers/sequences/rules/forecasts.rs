@@ -30,7 +30,7 @@ impl World {
             &ClusterView::from_log(views),
             host,
         );
-        let expected = |id, fate| match fate {
+        let expected = |id, outcome| match outcome {
             Survival::FailsOver(at) => {
                 let data = at.point.map_or(self.volume((Side::Source, id), host), |point| {
                     self.contents(Side::Source, point)
@@ -41,7 +41,7 @@ impl World {
         };
         Some(Forecast {
             host,
-            servers: answer.fates.into_iter().map(|(vps, fate)| (vps.id, expected(vps.id, fate))).collect(),
+            servers: answer.outcomes.into_iter().map(|(vps, outcome)| (vps.id, expected(vps.id, outcome))).collect(),
         })
     }
 
