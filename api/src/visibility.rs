@@ -363,7 +363,7 @@ impl Viewer<'_> {
             | E::BillingZoneSet(_) => true,
             E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
-            E::FailoverSet(_) | E::LeaseTermsSet(_) | E::DrainSet(_) => true,
+            E::FailoverSet(_) | E::LeasePolicySet(_) | E::DrainSet(_) => true,
             E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::RoundClaimed(_) => true,
             E::RoutinesBegun(_) | E::RoutinesAdvanced(_) | E::SpentPointsRemoved(_) => true,
             E::PointMeasured(_) | E::GuestSetupSealed(_) => true,

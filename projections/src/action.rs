@@ -200,7 +200,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::JobCharged | Kind::PhonesCounted | Kind::VolumeMeasured | Kind::ServerRemembered => {
             return None;
         }
-        Kind::LeaseTermsSet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
+        Kind::LeasePolicySet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
         Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,

@@ -348,7 +348,7 @@ impl<'a> Subjects<'a> {
             E::HostSurveyed(event) => self.host(event.host),
             E::BridgeObserved(event) => self.host(event.host),
             E::CapacityMeasured(event) => self.host(event.host),
-            E::LeaseTermsSet(event) => self.host(event.host),
+            E::LeasePolicySet(event) => self.host(event.host),
             E::DrainSet(event) => self.host(event.host),
             E::FaultObserved(event) => self.host(event.host),
             E::AddressRouted(event) => self.host(event.host),

@@ -232,7 +232,7 @@ impl Undo {
             | Kind::EncryptionSet
             | Kind::EncryptionObserved
             | Kind::OverbookingSet
-            | Kind::LeaseTermsSet
+            | Kind::LeasePolicySet
             | Kind::DrainSet
             | Kind::RepositoryDefined
             | Kind::StateBackedUp

@@ -26,7 +26,7 @@ use log_format::event::{Problem, ProblemCode, Transfer};
 pub use self::noise::measure;
 pub use self::receiver::{Admission, Arrival, receive, receive_admitted};
 pub use self::sender::{send, ship};
-pub(crate) use self::service::{Terms, serve};
+pub(crate) use self::service::{TransferOptions, serve};
 use crate::client::Client;
 
 /// A transfer has at most an incremental stream and a full one.

@@ -131,7 +131,7 @@ fn convert(
             .collect(),
         draining: servers.compute.is_draining(id),
         long_lease_until: servers.long_lease_until(id).map(Time::from),
-        unplugs: servers.compute.has_leases(id).then(|| servers.compute.leases_of(id).terms.unplugs),
+        unplugs: servers.compute.has_leases(id).then(|| servers.compute.leases_of(id).policy.unplugs),
         this: id == this,
     }
 }

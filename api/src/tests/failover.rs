@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::{Method, StatusCode};
 use log_format::event::{
-    Absence, AlertsEnded, AlertsRaised, Condition, LeaseTerms, Output, Problem, ProblemCode, Step,
+    Absence, AlertsEnded, AlertsRaised, Condition, LeasePolicy, Output, Problem, ProblemCode, Step,
 };
 use log_format::ids::HostId;
 use projections::alerts::Tracker;
@@ -20,7 +20,7 @@ use crate::ports::Reads;
 pub(super) const A: HostId = HostId::new(1);
 pub(super) const B: HostId = HostId::new(2);
 const MAX_STEPS: usize = 500;
-const UNPLUGS: LeaseTerms = LeaseTerms { seconds: 20, unplugs: true, absence: None };
+const UNPLUGS: LeasePolicy = LeasePolicy { seconds: 20, unplugs: true, absence: None };
 
 /// On `pbx-b`: `busy` and `bank2` (in `bank`), which fail over to `pbx-a`; `slow`, which a person
 /// takes over; `bare`, which has no copy; and `off`, which is switched off.
@@ -35,7 +35,7 @@ impl Site {
             Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
             site.report(host, Report::Survey(Some(survey()), 20));
-            site.set_terms(host, UNPLUGS);
+            site.set_policy(host, UNPLUGS);
         }
         let server =
             |name: &str, priority: u32| json!({ "name": name, "host": "pbx-b", "priority": priority });
@@ -62,9 +62,9 @@ impl Site {
         self.host.world.submit_as(host, CommandBody::compute(ComputeCommand::Report(report)));
     }
 
-    fn set_terms(&self, host: HostId, terms: LeaseTerms) {
+    fn set_policy(&self, host: HostId, policy: LeasePolicy) {
         let replaced = self.host.world.views().compute.leases_of(host).since;
-        self.report(host, Report::Terms(replaced, terms));
+        self.report(host, Report::LeasePolicy(replaced, policy));
     }
 
     /// The hosts that answer do every step that is due, but end no wait for calls.
@@ -404,7 +404,7 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
 #[tokio::test]
 async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
     let site = Site::start().await;
-    site.set_terms(B, LeaseTerms { absence: Some(Absence::Stopped(3_600)), ..UNPLUGS });
+    site.set_policy(B, LeasePolicy { absence: Some(Absence::Stopped(3_600)), ..UNPLUGS });
     site.lose_host(0);
     assert!(text(&site.get("hosts").await["items"][1]["long_lease_until"]).contains("T01:00:00"));
     assert_eq!(site.get("hosts/pbx-b/servers").await["lease"]["state"], "stopped");

@@ -18,7 +18,8 @@ pub enum Absence {
 
 /// What a host promises about its leases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct LeaseTerms {
+#[serde(rename = "LeaseTerms")]
+pub struct LeasePolicy {
     /// The longest lease of a renewal, in seconds.
     pub seconds: u32,
     /// Whether the host's kernel unplugs a server when its lease ends.
@@ -29,16 +30,17 @@ pub struct LeaseTerms {
 
 /// A host has set the terms of its leases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LeaseTermsSet {
+pub struct LeasePolicySet {
     /// The host.
     pub host: HostId,
     /// The new terms.
-    pub terms: LeaseTerms,
+    #[serde(rename = "terms")]
+    pub policy: LeasePolicy,
 }
 
-impl LeaseTermsSet {
+impl LeasePolicySet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let LeaseTerms { seconds, unplugs, absence } = self.terms;
+        let LeasePolicy { seconds, unplugs, absence } = self.policy;
         out.word("host", self.host);
         out.word("lease_seconds", seconds);
         out.word("unplugs", unplugs);

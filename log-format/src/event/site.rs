@@ -30,12 +30,13 @@ pub enum SiteRole {
     /// It keeps copies of this cluster, and listens at this host and port.
     Target(String),
     /// It sends copies to this cluster.
-    Source(SourceTerms),
+    Source(SourcePolicy),
 }
 
 /// The terms on which a cluster keeps the copies of another one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SourceTerms {
+#[serde(rename = "SourceTerms")]
+pub struct SourcePolicy {
     /// The host that receives and holds the copies.
     pub host: HostId,
     /// The partition that owns the copies, and the servers that are taken over.
@@ -52,8 +53,8 @@ pub struct SourceTerms {
 
 impl Site {
     /// The terms, if the other cluster sends its copies to this one.
-    pub const fn terms(&self) -> Option<&SourceTerms> {
-        if let SiteRole::Source(terms) = &self.role { Some(terms) } else { None }
+    pub const fn policy(&self) -> Option<&SourcePolicy> {
+        if let SiteRole::Source(policy) = &self.role { Some(policy) } else { None }
     }
 
     /// Turns a server's id at the source into its id at the site, and back.
@@ -76,13 +77,13 @@ impl SiteDefined {
         out.word("paired", self.site.pin.is_some());
         match &self.site.role {
             SiteRole::Target(address) => out.string("address", address),
-            SiteRole::Source(terms) => {
-                out.word("host", terms.host);
-                out.string("partition", &terms.partition);
-                out.list("quota_bytes", terms.quota_bytes.iter());
-                out.word("keep_days", terms.keep_days);
-                out.list("invited_until", terms.invitation.iter().map(|(_, until)| until));
-                let networks = terms.networks.iter().map(|(theirs, own)| format!("{theirs}/{own}"));
+            SiteRole::Source(policy) => {
+                out.word("host", policy.host);
+                out.string("partition", &policy.partition);
+                out.list("quota_bytes", policy.quota_bytes.iter());
+                out.word("keep_days", policy.keep_days);
+                out.list("invited_until", policy.invitation.iter().map(|(_, until)| until));
+                let networks = policy.networks.iter().map(|(theirs, own)| format!("{theirs}/{own}"));
                 out.strings("networks", &Vec::from_iter(networks));
             }
         }

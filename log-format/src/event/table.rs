@@ -487,7 +487,7 @@ events! {
         /// The failover settings of a replication job changed.
         0x0c2d FailoverSet(FailoverSet), schema 1, Audit, level 11;
         /// A host has set the terms of its leases.
-        0x0c2e LeaseTermsSet(LeaseTermsSet), schema 1, Control, level 11;
+        0x0c2e LeasePolicySet(LeasePolicySet) as "LeaseTermsSet", schema 1, Control, level 11;
         /// Replicated servers may run without a lease, or have one again.
         0x0c2f LeasesWaived(LeasesWaived), schema 1, Control, level 11;
         /// A job waits for a moment without a call until a deadline.

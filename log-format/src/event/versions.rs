@@ -32,7 +32,7 @@ pub enum Feature {
     /// A repository's dataset goes to another host when its own is removed.
     RepositoryOutlivesHost,
     /// The log records the provider's limits, and what a customer's volumes and tasks take.
-    CustomerTerms,
+    CustomerLimits,
     /// The log records that a test mail was refused.
     RefusedTestMails,
     /// The log records what is known of a repository: its damage, and that it refuses removals.
@@ -96,7 +96,7 @@ impl Feature {
             Self::LiveMemory | Self::LiveNat => 9,
             Self::PointAfterMove
             | Self::RepositoryOutlivesHost
-            | Self::CustomerTerms
+            | Self::CustomerLimits
             | Self::RepositoryChecks => 16,
             Self::GatewayFencing
             | Self::Returns

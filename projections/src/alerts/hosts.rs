@@ -85,7 +85,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
         "run `systemctl start palisade` there",
         "check its power and its network, and `systemctl status palisade` there",
     );
-    let alert = match (shown.compute.leases_of(host.id).terms.absence, long_lease) {
+    let alert = match (shown.compute.leases_of(host.id).policy.absence, long_lease) {
         (None, _) => alert("", look),
         (Some(Absence::ShutDown), _) => alert(", since it was shut down", "start the host"),
         (Some(Absence::Stopped(_)), until) => {

@@ -24,8 +24,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         findings.found.extend(unreachable(state, &about));
         findings.found.extend(took_over(shown, name, &about));
         quota(shown, state, &about, findings);
-        if let Some((alert, terms)) = late_source(shown, state, &about).zip(state.site.terms()) {
-            findings.add(alert, !is_working(shown, terms.host));
+        if let Some((alert, policy)) = late_source(shown, state, &about).zip(state.site.policy()) {
+            findings.add(alert, !is_working(shown, policy.host));
         }
     }
     for (name, state) in shown.compute.repositories() {
@@ -66,7 +66,7 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
 
 fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Findings) {
     let name = &state.site.name;
-    let Some(limit) = state.site.terms().and_then(|terms| terms.quota_bytes) else { return };
+    let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else { return };
     let fill = Fill { used: shown.compute.bytes_of_source(name), limit };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
     let alert = |kind| {

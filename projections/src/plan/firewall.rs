@@ -58,12 +58,12 @@ pub struct FirewallPlan {
     /// What partitions have decided for their own systems.
     pub partitions: Vec<PartitionRules>,
     /// The cluster's settings for this host's kernel.
-    pub terms: Terms,
+    pub settings: KernelSettings,
 }
 
 /// The cluster's settings for this host's kernel.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Terms {
+pub struct KernelSettings {
     /// Whether this host blocks anything at all.
     pub mode: EnforcementMode,
     /// The order that excludes this host from protection; then it only watches.
@@ -78,7 +78,7 @@ pub struct Terms {
     pub is_dns_shaped: bool,
 }
 
-impl Terms {
+impl KernelSettings {
     fn of(model: &Model, host: HostId) -> Self {
         let settings = &model.settings;
         let is_enforced = |rule| settings.mode_of(rule) == RuleMode::Enforce;
@@ -160,7 +160,7 @@ pub struct FirewallChange {
     /// What has changed of the partitions' rules. [`FirewallPlan::apply`] cannot follow it.
     pub partitions: PartitionsChange,
     /// The settings, if they changed.
-    pub terms: Option<Terms>,
+    pub settings: Option<KernelSettings>,
 }
 
 impl FirewallChange {
@@ -183,7 +183,7 @@ impl FirewallChange {
             allowed,
             never_block,
             partitions,
-            terms,
+            settings,
         } = later;
         self.partitions.merge(partitions);
         self.addresses.extend(addresses);
@@ -196,7 +196,7 @@ impl FirewallChange {
         self.spared = spared.or_else(|| self.spared.take());
         self.allowed.extend(allowed);
         self.never_block = never_block.or_else(|| self.never_block.take());
-        self.terms = terms.or_else(|| self.terms.take());
+        self.settings = settings.or_else(|| self.settings.take());
     }
 }
 
@@ -215,7 +215,7 @@ impl FirewallPlan {
             allowed,
             never_block,
             partitions: _,
-            terms,
+            settings,
         } = change;
         for (address, plan) in addresses {
             self.blocked.remove(address);
@@ -249,8 +249,8 @@ impl FirewallPlan {
         if let Some(never_block) = never_block {
             self.never_block.clone_from(never_block);
         }
-        if let Some(terms) = terms {
-            self.terms.clone_from(terms);
+        if let Some(settings) = settings {
+            self.settings.clone_from(settings);
         }
     }
 
@@ -289,7 +289,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
         allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
         never_block: never_block(model),
         partitions: partitions::rules(model.owners(), &model.known_sources, now),
-        terms: Terms::of(model, host),
+        settings: KernelSettings::of(model, host),
     };
     for address in model.addresses.blocks.addresses() {
         match address_plan(model, address, now) {
@@ -342,7 +342,7 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         allowed: list_difference(&from.allowed, &to.allowed),
         never_block: (from.never_block != to.never_block).then(|| to.never_block.clone()),
         partitions: PartitionsChange { is_outdated: from.partitions != to.partitions, ..Default::default() },
-        terms: (from.terms != to.terms).then(|| to.terms.clone()),
+        settings: (from.settings != to.settings).then(|| to.settings.clone()),
     }
 }
 
@@ -362,13 +362,13 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             }
             Event::Attack(_) => {}
             Event::Denylist(event) => change.note_denylist(event, model, now),
-            Event::Settings(SettingsEvent::Changed(_)) => change.terms = Some(Terms::of(model, host)),
+            Event::Settings(SettingsEvent::Changed(_)) => change.settings = Some(KernelSettings::of(model, host)),
             Event::Settings(_) => {} // Each host has a new GeoIP database when its file is here.
             Event::Host(HostEvent::Enrolled(_) | HostEvent::Removed(_) | HostEvent::Renumbered(_)) => {
                 change.never_block = Some(never_block(model));
             }
             Event::Host(HostEvent::ModeSet(order)) if order.host == host => {
-                change.terms = Some(Terms::of(model, host));
+                change.settings = Some(KernelSettings::of(model, host));
             }
             Event::Host(
                 HostEvent::Active(_)
@@ -383,7 +383,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             Event::Compute(event)
                 if matches!(**event, ComputeEvent::NetworkDefined(_) | ComputeEvent::NetworkRemoved(_)) =>
             {
-                change.terms = Some(Terms::of(model, host));
+                change.settings = Some(KernelSettings::of(model, host));
             }
             Event::Membership(_)
             | Event::Chapter(_)

@@ -40,9 +40,9 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
     let [name, partition, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
     let (range, gateway) = ("10.1.0.0/24".parse().unwrap_or_default(), [10, 1, 0, 1].into());
     let (key, secret_hash) = (Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }, [2; 32]);
-    let (id, terms) = (PairingId::new([3; 16]), SourceChange::default());
+    let (id, policy) = (PairingId::new([3; 16]), SourceChange::default());
     let invitation =
-        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, partition: None, terms };
+        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, partition: None, policy };
     let mut model = Model::default();
     for body in [
         CommandBody::EnrolHost {

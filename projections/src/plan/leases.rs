@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
-use log_format::event::{Absence, FenceStage, LeaseTerms, LeasesWaived, Problem, ProblemCode};
+use log_format::event::{Absence, FenceStage, LeasePolicy, LeasesWaived, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -227,8 +227,8 @@ impl Leases {
     /// Whether a renewal would change anything. An idle host thus leaves the cluster in peace.
     fn is_needed(&self, at: Situation<'_>) -> bool {
         let known = at.compute.leases_of(self.host);
-        let has_news = !self.owns_terms(at.compute)
-            || (known.terms.absence, known.terms.seconds) != (None, self.seconds(at));
+        let has_news = !self.owns_policy(at.compute)
+            || (known.policy.absence, known.policy.seconds) != (None, self.seconds(at));
         let has_leases = || {
             let lists = self.lists(at);
             !lists.revoked.is_empty()
@@ -239,17 +239,17 @@ impl Leases {
         };
         self.wanted.is_some()
             || self.leaving.is_some()
-            || (self.has_terms(at.compute) && has_news)
+            || (self.has_policy(at.compute) && has_news)
             || has_leases()
     }
 
-    fn has_terms(&self, compute: &Compute) -> bool {
+    fn has_policy(&self, compute: &Compute) -> bool {
         compute.host(self.host).is_some()
     }
 
     /// Whether no report of an earlier process can change the terms any more. One that said that
     /// the machine shuts down would let a takeover skip its wait.
-    fn owns_terms(&self, compute: &Compute) -> bool {
+    fn owns_policy(&self, compute: &Compute) -> bool {
         self.inherited.is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
     }
 
@@ -281,7 +281,7 @@ impl Leases {
         }
         self.spent.retain(|id, spent| at.compute.vps(*id).is_some_and(|vps| vps.waived_at == Some(*spent)));
         self.report_absence(at, effects);
-        if known.terms.absence != Some(Absence::ShutDown) && self.absence() != Some(Absence::ShutDown) {
+        if known.policy.absence != Some(Absence::ShutDown) && self.absence() != Some(Absence::ShutDown) {
             self.renew(at, asked, effects);
         }
     }
@@ -292,11 +292,11 @@ impl Leases {
 
     /// Takes the terms over from an earlier process, or tells the cluster that this one stops.
     fn report_absence(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
-        let (HostLeases { terms, since }, seconds) = (at.compute.leases_of(self.host), self.seconds(at));
-        if !self.has_terms(at.compute) {
+        let (HostLeases { policy, since }, seconds) = (at.compute.leases_of(self.host), self.seconds(at));
+        if !self.has_policy(at.compute) {
             return;
         }
-        let is_inherited = !self.owns_terms(at.compute);
+        let is_inherited = !self.owns_policy(at.compute);
         let absence = match &mut self.leaving {
             Some(leaving) if !is_inherited => {
                 // An older engine service could let a late request bring the long lease back.
@@ -307,16 +307,16 @@ impl Leases {
                     leaving.reported.filter(|(replaced, _)| *replaced == since).or(Some((since, at.now)));
                 Some(leaving.absence)
             }
-            _ if terms.absence == Some(Absence::ShutDown) => None,
-            _ if is_inherited => terms.absence,
+            _ if policy.absence == Some(Absence::ShutDown) => None,
+            _ if is_inherited => policy.absence,
             _ => return,
         };
-        effects.push(Effect::Report(Report::Terms(since, LeaseTerms { absence, ..terms })));
+        effects.push(Effect::Report(Report::LeasePolicy(since, LeasePolicy { absence, ..policy })));
     }
 
     fn renew(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let (known, seconds, mut lists) = (at.compute.leases_of(self.host), self.seconds(at), self.lists(at));
-        let promised = if known.terms.seconds == 0 { seconds } else { seconds.min(known.terms.seconds) };
+        let promised = if known.policy.seconds == 0 { seconds } else { seconds.min(known.policy.seconds) };
         // The lease counts from before the confirmation, so it ends before any later takeover has
         // waited.
         let begin = asked;
@@ -342,11 +342,11 @@ impl Leases {
                 false => leaving.failed_attempts.saturating_add(1),
             };
         }
-        let (terms, asked) =
-            (at.compute.leases_of(self.host).terms, promises::questions(at.compute, &lists.renewed));
-        let may_ask = self.owns_terms(at.compute) && self.leaving.is_none() && terms.absence.is_none();
-        let seconds = self.seconds(at).min(terms.seconds);
-        if may_ask && terms.unplugs && !asked.is_empty() {
+        let (policy, asked) =
+            (at.compute.leases_of(self.host).policy, promises::questions(at.compute, &lists.renewed));
+        let may_ask = self.owns_policy(at.compute) && self.leaving.is_none() && policy.absence.is_none();
+        let seconds = self.seconds(at).min(policy.seconds);
+        if may_ask && policy.unplugs && !asked.is_empty() {
             self.phase = Phase::Asking(at.now, seconds);
             effects.push(Effect::AskStandbys(seconds, asked));
         } else {
@@ -385,7 +385,7 @@ impl Leases {
     fn finish_leaving(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) -> bool {
         let (known, lists) = (at.compute.leases_of(self.host), || self.lists(at));
         let Some(leaving) = &self.leaving else { return false };
-        let is_logged = known.terms.absence == Some(leaving.absence);
+        let is_logged = known.policy.absence == Some(leaving.absence);
         let reported = leaving.reported.filter(|(replaced, _)| is_logged && *replaced != known.since);
         #[cfg(bug = "long_lease_before_report")]
         let reported = match log_format::planted::is_on("long_lease_before_report") {
@@ -398,7 +398,7 @@ impl Leases {
                 let grant = lists().into_grant(asked, seconds);
                 self.send(at, grant, Purpose::Last, effects);
             }
-            (None, _) if self.has_terms(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
+            (None, _) if self.has_policy(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
                 return false;
             }
             (Some(_), Absence::ShutDown) | (None, _) => self.end_leaving(),
@@ -459,14 +459,14 @@ impl Leases {
                     self.spent.extend(resumed.iter().copied());
                     effects.push(Effect::Report(Report::Leased(resumed)));
                 }
-                let terms = LeaseTerms { seconds, unplugs: self.unplugs == Some(true), absence: None };
+                let policy = LeasePolicy { seconds, unplugs: self.unplugs == Some(true), absence: None };
                 let is_own = self.inherited != Some(known.since);
-                if self.has_terms(at.compute) && is_own && terms != known.terms && self.leaving.is_none() {
-                    effects.push(Effect::Report(Report::Terms(known.since, terms)));
+                if self.has_policy(at.compute) && is_own && policy != known.policy && self.leaving.is_none() {
+                    effects.push(Effect::Report(Report::LeasePolicy(known.since, policy)));
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.
-                if !self.has_terms(at.compute) || (is_own && (terms.unplugs || !known.terms.unplugs)) {
+                if !self.has_policy(at.compute) || (is_own && (policy.unplugs || !known.policy.unplugs)) {
                     self.note_outcome(asked, Ok(()));
                 }
             }

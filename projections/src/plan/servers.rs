@@ -771,7 +771,7 @@ fn plan_leftover_removal(
         LeftoverKind::Diverged(epoch, point) => {
             // The server may already run on its new host, so this old instance is killed at once,
             // unless the kernel can keep it off the network while it stops.
-            let unplugs = compute.leases_of(place.host).terms.unplugs;
+            let unplugs = compute.leases_of(place.host).policy.unplugs;
             let grace = compute.vps(vps).filter(|_| unplugs).map_or(0, |vps| vps.profile.grace_seconds);
             let fence = Fence { vps, epoch };
             Action::Both(EngineRequest::Stop(fence, grace), EngineRequest::Snapshot(fence, point))

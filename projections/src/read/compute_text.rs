@@ -436,7 +436,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::FailoverSet(set) => {
             format!("The failover of the job {} is {}.", named(&set.schedule), set.policy.mode.name())
         }
-        ComputeEvent::LeaseTermsSet(set) => match set.terms.absence {
+        ComputeEvent::LeasePolicySet(set) => match set.policy.absence {
             None => format!("{} renews its leases.", host(set.host)),
             Some(Absence::Stopped(seconds)) => {
                 format!("Palisade stops on {}, whose servers may run on for {seconds} s.", host(set.host))
@@ -717,7 +717,7 @@ fn describe_site(site: &Site) -> String {
     let what = match (&site.role, site.pin) {
         (SiteRole::Target(_), _) => "keeps replicas of this cluster",
         (SiteRole::Source(_), Some(_)) => "may replicate here",
-        (SiteRole::Source(terms), None) if terms.invitation.is_some() => "is invited to replicate here",
+        (SiteRole::Source(policy), None) if policy.invitation.is_some() => "is invited to replicate here",
         (SiteRole::Source(_), None) => "may no longer replicate here",
     };
     format!("The cluster {} {what}.", named(&site.name))

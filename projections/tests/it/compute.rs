@@ -222,8 +222,8 @@ impl Cluster {
 
     /// Logs that a host's kernel unplugs servers after a lease of 20 s.
     fn promise(&mut self, host: HostId, absence: Option<Absence>) -> Vec<Event> {
-        let terms = LeaseTerms { seconds: 20, unplugs: true, absence };
-        self.report(host, Report::Terms(self.state().leases_of(host).since, terms))
+        let policy = LeasePolicy { seconds: 20, unplugs: true, absence };
+        self.report(host, Report::LeasePolicy(self.state().leases_of(host).since, policy))
     }
 
     /// A cluster whose hosts unplug servers, and whose job `geo` has copied `pbx`.

@@ -396,7 +396,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         spared: _,
         allowed,
         never_block,
-        terms,
+        settings: terms,
         partitions,
     } = plan;
     assert!(pairs.is_empty() && partitions.is_empty(), "scripts have no virtual servers");
@@ -434,7 +434,7 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
         spared: _,
         allowed,
         never_block,
-        terms,
+        settings: terms,
         partitions,
     } = change;
     assert_eq!((pairs, never_block, terms, partitions), (&None, &None, &None, &Default::default()));

@@ -42,7 +42,7 @@ pub enum Command {
         #[command(flatten)]
         site: SiteArguments,
         #[command(flatten)]
-        terms: Terms,
+        policy: PolicyArgs,
     },
     /// At the site: map a network of the source to a local one, for takeovers
     ///
@@ -99,7 +99,7 @@ impl SiteArguments {
 /// What a site grants a source.
 #[derive(Args)]
 #[group(skip)]
-pub struct Terms {
+pub struct PolicyArgs {
     /// The maximum space for the source's replicas, such as 500G; 0, the initial value, means no
     /// limit
     #[arg(long, value_name = "SIZE", value_parser = parse_size_or_zero)]
@@ -115,7 +115,7 @@ pub struct Invite {
     #[command(flatten)]
     site: SiteArguments,
     #[command(flatten)]
-    terms: Terms,
+    policy: PolicyArgs,
     /// The customer that owns the replicas [default: system]
     #[arg(long = "customer", value_name = "NAME")]
     partition: Option<String>,
@@ -148,8 +148,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 Format::Json => output::indented(&found),
             }
         }
-        Command::Set { site, terms } => {
-            let form = PatchSite { quota_bytes: terms.quota, keep_days: terms.keep_days };
+        Command::Set { site, policy } => {
+            let form = PatchSite { quota_bytes: policy.quota, keep_days: policy.keep_days };
             submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
@@ -178,12 +178,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn invite(
-    Invite { site: SiteArguments { name, host }, terms, partition, on, address }: &Invite,
+    Invite { site: SiteArguments { name, host }, policy, partition, on, address }: &Invite,
 ) -> Result<(), Failure> {
     let form = PostSiteInvitation {
         name: name.clone(),
-        quota_bytes: terms.quota,
-        keep_days: terms.keep_days,
+        quota_bytes: policy.quota,
+        keep_days: policy.keep_days,
         partition: partition.clone(),
         host: on.clone(),
         address: address.clone(),

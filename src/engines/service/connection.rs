@@ -61,13 +61,13 @@ fn serve_stream(
     priority: Priority,
 ) {
     let is_spare = priority == Priority::Background && side == Side::Target;
-    let terms = streams::Terms {
+    let options = streams::TransferOptions {
         priority,
         promised_bytes: if is_spare { service.promised_bytes(&transfer.to_pool) } else { 0 },
         check_epoch: &|fence| service.fences.admit_stream(fence),
     };
     // The client sends nothing before it has an answer, so no buffered bytes are lost.
-    streams::serve(reader.into_inner(), (side, transfer), &service.pools, terms);
+    streams::serve(reader.into_inner(), (side, transfer), &service.pools, options);
 }
 
 fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {

@@ -30,12 +30,12 @@ pub(super) struct TransferContext<'a> {
     pub(super) request: &'a TransferRequest,
     pub(super) store: &'a dyn VolumeStore,
     pub(super) context: &'a CallContext,
-    pub(super) terms: Terms<'a>,
+    pub(super) options: TransferOptions<'a>,
 }
 
 /// On what terms the service takes part in a transfer.
 #[derive(Clone, Copy)]
-pub(crate) struct Terms<'a> {
+pub(crate) struct TransferOptions<'a> {
     pub(crate) priority: Priority,
     /// The free bytes of the target's pool that the snapshot must leave to the servers there.
     pub(crate) promised_bytes: u64,
@@ -48,7 +48,7 @@ impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.context.check().and_then(|()| (self.terms.check_epoch)(self.request.fence))
+        self.context.check().and_then(|()| (self.options.check_epoch)(self.request.fence))
     }
 }
 
@@ -62,12 +62,12 @@ pub(crate) fn serve(
     socket: UnixStream,
     (side, request): (Side, &TransferRequest),
     pools: &Pools,
-    terms: Terms<'_>,
+    options: TransferOptions<'_>,
 ) {
     let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
     let store = pools
         .get(&pools.name_for(pool, request.fence.vps))
-        .and_then(|store| (terms.check_epoch)(request.fence).map(|()| store));
+        .and_then(|store| (options.check_epoch)(request.fence).map(|()| store));
     let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
     let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
     let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });
@@ -78,10 +78,10 @@ pub(crate) fn serve(
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
         let _closing = ShutdownOnDrop(&line.socket);
-        let part = TransferContext { line: &line, request, store: &*store, context: &context, terms };
+        let part = TransferContext { line: &line, request, store: &*store, context: &context, options };
         let run = if side == Side::Source { source::run } else { target::run };
         if let Err(problem) =
-            background::run(terms.priority, || run(&part).map_err(failed("copy the snapshot")))
+            background::run(options.priority, || run(&part).map_err(failed("copy the snapshot")))
         {
             tracing::info!(vps = %request.fence.vps, ?side, %problem, "a transfer failed");
             let _ = line.send_message(&Message::Failed(problem));

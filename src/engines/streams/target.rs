@@ -78,8 +78,8 @@ fn receive_stream(
     path: &Path,
 ) -> io::Result<()> {
     let pool = part.store.capacity().map_err(io::Error::other)?;
-    let spare = spare_bytes(pool, plan.estimate, part.terms.promised_bytes).map_err(io::Error::other)?;
-    let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.terms.promised_bytes), ..pool };
+    let spare = spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
+    let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes), ..pool };
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
     let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
     while let count @ 1.. = spool.read(&mut piece)? {

@@ -125,8 +125,8 @@ fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
     assert_eq!(lab.listed("pbx1")["since"], since, "it has run all the time");
     wait_until("the host has its usual lease again", || {
         let log = lab.run_at(Host3, "log dump");
-        let terms = log.lines().rfind(|line| line.contains("LeaseTermsSet host=1 "));
-        terms.is_some_and(|terms| terms.contains("state=running"))
+        let policy = log.lines().rfind(|line| line.contains("LeaseTermsSet host=1 "));
+        policy.is_some_and(|policy| policy.contains("state=running"))
     });
 }
 

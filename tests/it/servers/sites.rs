@@ -24,8 +24,8 @@ impl Lab {
     }
 
     /// Pairs the two clusters, with more words for the invitation, and returns that.
-    pub(super) fn pair(&self, terms: &str) -> String {
-        let invitation = output_of(&mut self.command(ELSEWHERE, format!("site invite main {terms}").trim()));
+    pub(super) fn pair(&self, policy: &str) -> String {
+        let invitation = output_of(&mut self.command(ELSEWHERE, format!("site invite main {policy}").trim()));
         let (code, said) = self.attempt_with(Host1, "site add offsite", &invitation);
         assert_eq!(code, 0, "{said}");
         invitation

@@ -15,8 +15,8 @@ use super::{ComputeView, escape_for_display, has_left, sees};
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
         let is_seen = |vps: &Vps| sees(rights, vps);
-        let terms = self.compute.leases_of(host).terms;
-        let state = match terms.absence {
+        let policy = self.compute.leases_of(host).policy;
+        let state = match policy.absence {
             None => LeaseState::Running,
             Some(Absence::Stopped(_)) => LeaseState::Stopped,
             Some(Absence::ShutDown) => LeaseState::ShutDown,
@@ -40,7 +40,7 @@ impl<'a> ComputeView<'a> {
             name: self.host_name(host),
             lease: HostLease {
                 seconds: self.compute.host(host).map_or(0, |known| known.lease_seconds),
-                unplugs: terms.unplugs,
+                unplugs: policy.unplugs,
                 state,
                 long_lease_until: self.long_lease_until(host).map(Time::from),
             },

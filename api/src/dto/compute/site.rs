@@ -5,7 +5,7 @@ use api_types::compute::{
     self as dto, CheckState, PairingState, Site, SiteNetwork, SitePoint, SitePoints, SiteServer,
     TakeoverChange, VpsName,
 };
-use log_format::event::{self, SiteRole, SourceTerms};
+use log_format::event::{self, SiteRole, SourcePolicy};
 use log_format::ids::VpsId;
 use projections::decide::{SiteState, Vps};
 
@@ -31,7 +31,7 @@ impl<'a> ComputeView<'a> {
     pub(crate) fn site(self, state: &SiteState) -> Site {
         let mut site = match &state.site.role {
             SiteRole::Target(address) => self.target(state, address),
-            SiteRole::Source(terms) => self.source(&state.site, terms),
+            SiteRole::Source(policy) => self.source(&state.site, policy),
         };
         site.servers.sort_by(|one, other| one.name.cmp(&other.name));
         site
@@ -66,8 +66,8 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    fn source(self, site: &event::Site, terms: &SourceTerms) -> Site {
-        let invited_until = terms.invitation.map(|(_, until)| until).filter(|until| self.now <= *until);
+    fn source(self, site: &event::Site, policy: &SourcePolicy) -> Site {
+        let invited_until = policy.invitation.map(|(_, until)| until).filter(|until| self.now <= *until);
         let state = match (site.pin, invited_until) {
             (Some(_), _) => PairingState::Paired,
             (None, Some(_)) => PairingState::Invited,
@@ -78,22 +78,22 @@ impl<'a> ComputeView<'a> {
             name: site.name.clone(),
             role: dto::SiteRole::Source,
             state,
-            host: Some(self.host(terms.host)),
-            partition: Some(terms.partition.clone()),
-            keep_days: Some(terms.keep_days),
+            host: Some(self.host(policy.host)),
+            partition: Some(policy.partition.clone()),
+            keep_days: Some(policy.keep_days),
             invited_until: invited_until.map(Time::from),
-            quota_bytes: terms.quota_bytes,
+            quota_bytes: policy.quota_bytes,
             used_bytes: Some(self.compute.bytes_of_source(&site.name)),
             newest_point_at: newest().map(|point| point.taken_at).max().map(Time::from),
-            networks: self.networks_of_source(&site.name, terms),
-            servers: newest().map(|point| self.server_of_source(point, terms)).collect(),
+            networks: self.networks_of_source(&site.name, policy),
+            servers: newest().map(|point| self.server_of_source(point, policy)).collect(),
             ..Site::default()
         }
     }
 
-    fn server_of_source(self, newest: &event::Point, terms: &SourceTerms) -> SiteServer {
+    fn server_of_source(self, newest: &event::Point, policy: &SourcePolicy) -> SiteServer {
         let theirs = self.compute.spec_at_source(newest);
-        let lost = self.compute.lost_in_takeover(&theirs, terms);
+        let lost = self.compute.lost_in_takeover(&theirs, policy);
         let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));
         let told = self.compute.told_of(newest.vps);
         SiteServer {
@@ -110,14 +110,14 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    fn networks_of_source(self, source: &str, terms: &SourceTerms) -> Vec<SiteNetwork> {
-        let mapped = terms.networks.iter().map(|(theirs, own)| SiteNetwork {
+    fn networks_of_source(self, source: &str, policy: &SourcePolicy) -> Vec<SiteNetwork> {
+        let mapped = policy.networks.iter().map(|(theirs, own)| SiteNetwork {
             network: theirs.clone(),
             to: self.compute.network(own).map(|network| network.name.clone()),
         });
         let mut networks = Vec::from_iter(mapped);
         for spec in self.newest_points_of(source).map(|point| self.compute.spec_at_source(point)) {
-            let unmapped = self.compute.unmapped_networks(&spec, terms).into_iter();
+            let unmapped = self.compute.unmapped_networks(&spec, policy).into_iter();
             networks.extend(unmapped.map(|name| SiteNetwork { network: name.to_owned(), to: None }));
         }
         networks.sort_by(|one, other| one.network.cmp(&other.network));
@@ -126,8 +126,8 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The recovery points that this cluster keeps of a source.
-    pub(crate) fn points_of_source(self, source: &str, terms: &SourceTerms) -> SitePoints {
-        let of_server = |(vps, _): (VpsId, _)| self.compute.held_points(vps, terms);
+    pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
+        let of_server = |(vps, _): (VpsId, _)| self.compute.held_points(vps, policy);
         let mut held = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
         held.sort_by_key(|(point, _)| point.taken_at);
         let items = held.iter().rev().map(|(point, until)| SitePoint {
@@ -139,7 +139,7 @@ impl<'a> ComputeView<'a> {
             held_until: Time::from(*until),
             check: self.restore_test_result(point).map(|check| check.state),
         });
-        let (quota_bytes, used_bytes) = (terms.quota_bytes, self.compute.bytes_of_source(source));
+        let (quota_bytes, used_bytes) = (policy.quota_bytes, self.compute.bytes_of_source(source));
         SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }
     }
 

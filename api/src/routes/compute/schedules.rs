@@ -360,7 +360,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
     let (from, measured) = match (to, &to_site) {
         (Some(to), None) => measure_to_host(&app, &servers, to).await?,
         (None, Some(site)) => {
-            if find_site(&app.ports.reads.views(), call.rights()?, site)?.site.terms().is_some() {
+            if find_site(&app.ports.reads.views(), call.rights()?, site)?.site.policy().is_some() {
                 let advice =
                     format!("{} sends its replicas here and keeps none; measure there", quoted(site));
                 return Err(ApiError::invalid_field("to_site", advice));

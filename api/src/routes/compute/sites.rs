@@ -80,8 +80,8 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let (page, now, app) = (requested_page(&call)?, context.now(), call.app.clone());
     let (rights, name) = (call.rights()?.clone(), call.path_value("site").to_owned());
     let own = context.view(|views| {
-        let terms = find_site(views, &rights, &name)?.site.terms();
-        Ok::<_, ApiError>(terms.map(|terms| ComputeView::new(views, now).points_of_source(&name, terms)))
+        let policy = find_site(views, &rights, &name)?.site.policy();
+        Ok::<_, ApiError>(policy.map(|policy| ComputeView::new(views, now).points_of_source(&name, policy)))
     })?;
     let mut points = match own {
         Some(points) => points,
@@ -112,7 +112,7 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     }
     let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
     match known {
-        Some(site) if site.terms().is_some() != is_source => Err(Refused::Exists("site", site.name).into()),
+        Some(site) if site.policy().is_some() != is_source => Err(Refused::Exists("site", site.name).into()),
         known => Ok(known),
     }
 }
@@ -123,7 +123,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         call.secret_json().await?;
     let (before, app) = (check_pairing(&mut call, &name, true).await?, call.app.clone());
     let former_host =
-        before.as_ref().and_then(Site::terms).map(|terms| terms.host).filter(|_| host.is_none());
+        before.as_ref().and_then(Site::policy).map(|policy| policy.host).filter(|_| host.is_none());
     let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
     let draft = app.ports.engines.draft_invitation(before.map(|site| site.id), host, address);
     let draft = draft.await.map_err(api_error)?;
@@ -134,12 +134,12 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         secret_hash: draft.secret_hash,
         host,
         partition: partition.as_deref().map(plain_name),
-        terms: SourceChange { quota_bytes, keep_days },
+        policy: SourceChange { quota_bytes, keep_days },
     };
     let index = call.submit(CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(new)))).await?;
     let views = app.ports.reads.views();
     let valid_until =
-        views.compute.site(&name).and_then(|state| Some(state.site.terms()?.invitation?.1.into()));
+        views.compute.site(&name).and_then(|state| Some(state.site.policy()?.invitation?.1.into()));
     let answer = SiteInvitation { log_index: index.get(), invitation: draft.text, valid_until };
     respond::json(StatusCode::CREATED, &answer)
 }

@@ -402,8 +402,8 @@ fn failovers() -> Vec<Event> {
         FailoverSet { schedule: "offsite".to_owned(), policy: FailoverPolicy { mode, max_age_seconds } }
             .into()
     });
-    let terms = [None, Some(Absence::Stopped(3_600)), Some(Absence::ShutDown)].map(|absence| {
-        LeaseTermsSet { host, terms: LeaseTerms { seconds: 15, unplugs: true, absence } }.into()
+    let policy = [None, Some(Absence::Stopped(3_600)), Some(Absence::ShutDown)].map(|absence| {
+        LeasePolicySet { host, policy: LeasePolicy { seconds: 15, unplugs: true, absence } }.into()
     });
     let after = VpsSpec { options: vec![VpsOption::Priority(900)], ..before.clone() };
     let work = JobKind::Stop { grace_seconds: 60 };
@@ -416,7 +416,7 @@ fn failovers() -> Vec<Event> {
         LeasesWaived { servers: vec![VPS], is_waived: true }.into(),
         DrainSet { host, is_draining: true, deadline_seconds: 1_800 }.into(),
     ];
-    policies.into_iter().chain(terms).chain(others).collect()
+    policies.into_iter().chain(policy).chain(others).collect()
 }
 
 fn sealed() -> Sealed {
@@ -447,7 +447,7 @@ fn outside() -> Vec<Event> {
 /// The kinds and variants of level 12 that are about sites.
 fn sites() -> Vec<Event> {
     let site = || "offsite".to_owned();
-    let terms = SourceTerms {
+    let policy = SourcePolicy {
         host: HostId::new(1),
         partition: "city-bank".to_owned(),
         quota_bytes: Some(500 << 30),
@@ -455,7 +455,7 @@ fn sites() -> Vec<Event> {
         invitation: Some(([0xd1; 32], AT)),
         networks: vec![("lan".to_owned(), "SPARE".to_owned())],
     };
-    let roles = [SiteRole::Target("site.example.net:7443".to_owned()), SiteRole::Source(terms)];
+    let roles = [SiteRole::Target("site.example.net:7443".to_owned()), SiteRole::Source(policy)];
     let id = PairingId::new([0xe5; 16]);
     let defined = roles.map(|role| {
         SiteDefined { site: Site { name: site(), id, key: sealed(), pin: Some([0xd2; 32]), role } }.into()

@@ -20,7 +20,7 @@ use std::net::IpAddr;
 use log_format::event::{
     AddressSpan, BackupExclusion, BackupTo, BridgeState, Capacity, Condition, CopyEvery, Dataset, EngineKind,
     FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer,
-    LeaseTerms, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
+    LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
     PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
 use log_format::ids::{HostId, JobId, PointId, RunId, VpsId};
@@ -299,7 +299,7 @@ pub enum Report {
     Silent(VpsId, Timestamp),
     /// New terms for the leases of the reporting host. They replace only the terms that the log has
     /// since this time, so a late report changes nothing.
-    Terms(Timestamp, LeaseTerms),
+    LeasePolicy(Timestamp, LeasePolicy),
     /// These servers of the reporting host need no lease.
     Waive(Vec<VpsId>),
     /// These servers of the reporting host have a lease again. The log has waived each since the

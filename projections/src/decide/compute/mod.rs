@@ -86,7 +86,7 @@ pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
 pub use state::routine::Routine;
 pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
-pub use state::terms::Limits;
+pub use state::customer_limits::Limits;
 pub use state::usage::{Customer, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

@@ -21,7 +21,7 @@ mod reachability;
 pub(super) mod routine;
 pub(super) mod servers;
 pub(super) mod sites;
-pub(super) mod terms;
+pub(super) mod customer_limits;
 pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,7 +50,7 @@ use self::partition_lists::AllLists;
 use self::routine::Routines;
 use self::servers::{AddedImage, ServiceFacts};
 use self::sites::Sites;
-use self::terms::Terms;
+use self::customer_limits::CustomerLimits;
 use self::usage::UsageBook;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
@@ -354,7 +354,8 @@ pub struct Compute {
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
     outages: outages::Outages,
-    pub(super) terms: Terms,
+    #[serde(rename = "terms")]
+    pub(super) customer_limits: CustomerLimits,
     /// What the provider has written about customers.
     pub(super) descriptions: BTreeMap<String, PartitionDescribed>,
     /// The open batches and the last ended ones, in the order of their start.
@@ -628,7 +629,7 @@ impl Compute {
             ),
             (
                 "sites",
-                self.sites().filter_map(|state| state.site.terms()).any(|terms| terms.partition == partition),
+                self.sites().filter_map(|state| state.site.policy()).any(|customer_limits| customer_limits.partition == partition),
             ),
         ];
         uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))

@@ -51,7 +51,8 @@ type AtSystem = (IpAddr, (IpAddr, Option<u16>));
 
 /// The terms of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Terms {
+#[serde(rename = "Terms")]
+pub(crate) struct BlockDetail {
     /// Its planned length.
     pub(crate) length: Duration,
     #[serde(rename = "strikes")]
@@ -160,7 +161,7 @@ impl Histories {
 /// Blocks, lists and histories. [`crate::decide::Model::verdict`] checks them in order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Addresses {
-    pub(crate) blocks: BlockTable<Terms>,
+    pub(crate) blocks: BlockTable<BlockDetail>,
     pub(crate) denied: NetworkList<Denial>,
     /// Derived from `denied`: the automatic denials, the oldest first.
     automatic: BTreeSet<(Timestamp, IpNet)>,
@@ -291,7 +292,7 @@ impl Addresses {
         let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
         let is_longer = self.blocks.blocks(*source).iter().any(|held| held.id == *block && held.is_live(at));
         let is_dynamic = matches!(reason, BlockReason::Attack { .. });
-        let detail = Terms { length: until.since(at), block_count: *block_count, is_dynamic };
+        let detail = BlockDetail { length: until.since(at), block_count: *block_count, is_dynamic };
         let held = Block::of(event, detail);
         let system = held.system;
         self.blocks.insert(*source, held, at);
@@ -427,7 +428,7 @@ impl Canonical for Allowance {
     }
 }
 
-impl Canonical for Terms {
+impl Canonical for BlockDetail {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { length, block_count, is_dynamic } = self;
         u64::try_from(length.as_nanos()).unwrap_or(u64::MAX).put(out);

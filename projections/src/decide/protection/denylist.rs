@@ -359,14 +359,14 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
 
 /// Blocks one port of an address for minutes. It does not count towards the denylist.
 fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Option<DenylistEvent> {
-    let (sanction, until) = port_terms(model, &offence, port, at);
+    let (sanction, until) = port_block_detail(model, &offence, port, at);
     let mut held = model.addresses.blocks.port_blocks(offence.source, at);
     let pays = held.any(|(blocked, held)| blocked == port && sanction <= held.sanction);
     if pays { None } else { dynamic_block(model, offence, (sanction, until, 0)) }
 }
 
 /// The sanction and the end of a port's next block.
-fn port_terms(model: &Model, offence: &Offence, port: u16, at: Timestamp) -> (Sanction, Timestamp) {
+fn port_block_detail(model: &Model, offence: &Offence, port: u16, at: Timestamp) -> (Sanction, Timestamp) {
     let source = offence.source;
     match offence.due {
         Due::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),

@@ -38,10 +38,10 @@ impl Lists {
         seconds: u32,
         spent: &BTreeMap<VpsId, Timestamp>,
     ) -> Self {
-        let (mut lists, terms) = (Self::default(), compute.leases_of(host).terms);
+        let (mut lists, policy) = (Self::default(), compute.leases_of(host).policy);
         // A takeover ends the renewals. A longer lease from before has to end with them, or the
         // server would outlive the shorter wait that the host promises next.
-        let may_have_longer = terms.absence.is_some() || seconds < terms.seconds;
+        let may_have_longer = policy.absence.is_some() || seconds < policy.seconds;
         #[cfg(bug = "long_lease_outlives_terms")]
         let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for vps in compute.servers().filter(|vps| vps.place.host == host) {

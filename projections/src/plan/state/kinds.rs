@@ -144,7 +144,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::JoinTokenRevoked
         | Kind::AuthorityAdded
         | Kind::AuthorityRetired
-        | Kind::LeaseTermsSet
+        | Kind::LeasePolicySet
         | Kind::LeasesWaived
         | Kind::DrainSet
         | Kind::FaultObserved

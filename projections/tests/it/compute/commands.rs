@@ -51,9 +51,9 @@ fn reports() -> Vec<Report> {
         Report::Filtered(vec![(VPS, vec![Filtered::DhcpAnswer])]),
         Report::SipAnswered(VPS, 5_060),
         Report::Silent(VPS, Timestamp::from_seconds(1)),
-        Report::Terms(
+        Report::LeasePolicy(
             Timestamp::from_seconds(1),
-            LeaseTerms { seconds: 15, unplugs: true, absence: Some(Absence::Stopped(3_600)) },
+            LeasePolicy { seconds: 15, unplugs: true, absence: Some(Absence::Stopped(3_600)) },
         ),
         Report::Waive(vec![VPS]),
         Report::Leased(vec![(VPS, Timestamp::from_seconds(1))]),
@@ -286,7 +286,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
     let dataset =
         Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), tests_each_backup: true };
     let repository = Repository { location: text("/srv/restic"), secrets: sealed(), keeps_state: true };
-    let (id, terms) =
+    let (id, policy) =
         (PairingId::new([6; 16]), SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) });
     let invitation = NewInvitation {
         name: site(),
@@ -295,7 +295,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         secret_hash: [7; 32],
         host: TWO,
         partition: None,
-        terms: terms.clone(),
+        policy: policy.clone(),
     };
     let import =
         NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(VPS), with_trunks: true };
@@ -314,7 +314,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         RemoteCommand::ChangeRepository(dataset.clone(), repository.clone()),
         RemoteCommand::Invite(invitation),
         RemoteCommand::AddSite(site(), Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") }),
-        RemoteCommand::ChangeSource(site(), terms),
+        RemoteCommand::ChangeSource(site(), policy),
         RemoteCommand::RemoveSite(site(), true),
         RemoteCommand::MapNetwork(site(), text("lan"), Some(text("spare"))),
         RemoteCommand::TakeOver(VPS, Some(POINT)),

@@ -238,7 +238,7 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
     let mut cluster = Cluster::protected(Automatic);
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), [], "the target is there");
     let stopped = cluster.promise(TWO, Some(Absence::Stopped(3_600)));
-    assert_eq!(Vec::from_iter(stopped.iter().map(Event::kind)), [Kind::LeaseTermsSet, Kind::LeasesWaived]);
+    assert_eq!(Vec::from_iter(stopped.iter().map(Event::kind)), [Kind::LeasePolicySet, Kind::LeasesWaived]);
     cluster.promise(TWO, None);
     cluster.lose(ONE);
     cluster.expect_hold(FailoverHold::NoLease);

@@ -83,7 +83,7 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
 fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
     let mut cluster = Cluster::protected(Automatic);
     let known = cluster.state().leases_of(ONE);
-    cluster.report(ONE, Report::Terms(known.since, LeaseTerms { unplugs: false, ..known.terms }));
+    cluster.report(ONE, Report::LeasePolicy(known.since, LeasePolicy { unplugs: false, ..known.policy }));
     cluster.lose(ONE);
     let wait = Duration::from_secs(20 + 60 + 10);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
@@ -116,8 +116,8 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
 
     cluster.revive(ONE);
     cluster.promise(ONE, None);
-    let late = LeaseTerms { absence: Some(Absence::ShutDown), ..before.terms };
-    assert_eq!(cluster.report(ONE, Report::Terms(before.since, late)), []);
+    let late = LeasePolicy { absence: Some(Absence::ShutDown), ..before.policy };
+    assert_eq!(cluster.report(ONE, Report::LeasePolicy(before.since, late)), []);
     cluster.lose(ONE);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
 }

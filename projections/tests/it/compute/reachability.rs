@@ -136,12 +136,12 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
     let theirs = Cluster::reachable().0.vps("pbx").profile.clone();
     let mut site = Cluster::as_site(None);
-    let terms = site.state().sites().next().unwrap().site.terms().unwrap().clone();
-    let lost = |site: &Cluster, terms| site.state().lost_in_takeover(&theirs, terms).to_string();
-    assert_eq!(lost(&site, &terms), BOTH);
+    let policy = site.state().sites().next().unwrap().site.policy().unwrap().clone();
+    let lost = |site: &Cluster, policy| site.state().lost_in_takeover(&theirs, policy).to_string();
+    assert_eq!(lost(&site, &policy), BOTH);
     site.certify().grant(add_public(None));
-    assert_eq!(lost(&site, &terms), "");
-    let of_customer = SourceTerms { partition: "acme".to_owned(), ..terms.clone() };
+    assert_eq!(lost(&site, &policy), "");
+    let of_customer = SourcePolicy { partition: "acme".to_owned(), ..policy.clone() };
     assert_eq!(lost(&site, &of_customer), "udp 5060 at 203.0.113.0");
 }
 

@@ -225,8 +225,8 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
             assert_eq!(process.begun(&cluster), []);
         }
         process.submit_reports(&mut cluster);
-        let late = LeaseTerms { absence: Some(Absence::ShutDown), ..found.terms };
-        assert_eq!(cluster.report(ONE, Report::Terms(found.since, late)), []);
+        let late = LeasePolicy { absence: Some(Absence::ShutDown), ..found.policy };
+        assert_eq!(cluster.report(ONE, Report::LeasePolicy(found.since, late)), []);
         process.round(&mut cluster);
         assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]), "{absence:?}");
         assert!(!cluster.state().is_away(ONE));
@@ -240,12 +240,12 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
     process.advance(&cluster, 2);
     process.confirm(&cluster, true);
     process.submit_reports(&mut cluster);
-    assert!(!cluster.state().leases_of(ONE).terms.unplugs);
+    assert!(!cluster.state().leases_of(ONE).policy.unplugs);
     process.apply_grant(&cluster);
     process.submit_reports(&mut cluster);
     assert_eq!(
-        cluster.state().leases_of(ONE).terms,
-        LeaseTerms { seconds: 20, unplugs: true, absence: None }
+        cluster.state().leases_of(ONE).policy,
+        LeasePolicy { seconds: 20, unplugs: true, absence: None }
     );
 }
 

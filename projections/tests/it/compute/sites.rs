@@ -15,7 +15,7 @@ fn paired(secret: u8, pin: u8) -> RemoteReport {
 
 impl Cluster {
     fn inviting(quota_bytes: Option<u64>) -> Self {
-        let (mut cluster, terms) = (Self::new(), SourceChange { quota_bytes, keep_days: None });
+        let (mut cluster, policy) = (Self::new(), SourceChange { quota_bytes, keep_days: None });
         let new = NewInvitation {
             name: name(),
             id: PAIRING,
@@ -23,7 +23,7 @@ impl Cluster {
             secret_hash: [7; 32],
             host: ONE,
             partition: None,
-            terms,
+            policy,
         };
         cluster.ask_remote(RemoteCommand::Invite(new)).unwrap();
         cluster

@@ -54,9 +54,9 @@ impl EngineHost {
             timeout(LEAVE_TIMEOUT, self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())))
                 .await,
         );
-        let terms = self.host.views().compute.leases_of(self.local_host_id()).terms;
+        let policy = self.host.views().compute.leases_of(self.local_host_id()).policy;
         let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
-        match terms.absence {
+        match policy.absence {
             Some(Absence::Stopped(_)) if has_leases && !(is_answering && is_granted) => tracing::error!(
                 "the engine service has confirmed no long lease, so replicated servers leave the network; \
                  start palisade-engines and palisade again"

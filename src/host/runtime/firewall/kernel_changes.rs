@@ -7,7 +7,7 @@ use actuators::firewall::{Change, Refused, RateLimited, Traffic};
 use ipnet::IpNet;
 use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
-use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, Terms};
+use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, KernelSettings};
 
 /// What phones need beside SIP: name service, TFTP and HTTP. No block at a system closes them.
 const PROVISIONING: [u16; 3] = [53, 69, 80];
@@ -60,8 +60,8 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
 }
 
 /// The ports that blocks close, and what is shaped. In watch mode nothing is shaped.
-pub(crate) fn traffic(terms: &Terms, over_connections: &[PortRange]) -> Traffic {
-    let Terms { mode, exclusion: _, sip_ports, block_scope, is_tftp_shaped, is_dns_shaped } = terms;
+pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange]) -> Traffic {
+    let KernelSettings { mode, exclusion: _, sip_ports, block_scope, is_tftp_shaped, is_dns_shaped } = settings;
     let is_blocking = *mode == EnforcementMode::Block;
     let all_sip = [sip_ports, over_connections].concat();
     let beside_sip =
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn a_block_at_a_system_closes_all_of_sip_and_nothing_else() {
         let ports = |first, last| PortRange { first, last };
-        let terms = Terms {
+        let settings = KernelSettings {
             mode: EnforcementMode::Block,
             exclusion: None,
             sip_ports: vec![ports(5060, 5060)],
@@ -130,7 +130,7 @@ mod tests {
             is_tftp_shaped: false,
             is_dns_shaped: false,
         };
-        let closed = traffic(&terms, &[ports(80, 81), ports(5061, 5061)]).system_ports;
+        let closed = traffic(&settings, &[ports(80, 81), ports(5061, 5061)]).system_ports;
         assert_eq!(closed, [ports(5060, 5060), ports(81, 81), ports(5061, 5061)]);
     }
 

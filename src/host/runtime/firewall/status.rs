@@ -10,7 +10,7 @@ use log_format::ids::{HostId, LogIndex};
 use node::panic_open::Switch;
 use projections::decide::Exclusion;
 use projections::host_status::FirewallMode;
-use projections::plan::firewall::Terms;
+use projections::plan::firewall::KernelSettings;
 
 /// What the firewall reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -63,8 +63,8 @@ impl FirewallStatus {
 }
 
 /// Why a host drops nothing, according to the log; `None`: it does.
-pub(crate) fn why_watching(terms: &Terms, host: HostId) -> Option<String> {
-    if let Some(Exclusion { since: _, by, note }) = &terms.exclusion {
+pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<String> {
+    if let Some(Exclusion { since: _, by, note }) = &settings.exclusion {
         let by = match by {
             Actor::System => "the cluster".to_owned(),
             Actor::Administrator(name) => name.visible(),
@@ -74,7 +74,7 @@ pub(crate) fn why_watching(terms: &Terms, host: HostId) -> Option<String> {
         return Some(format!("{by} excluded this host from protection{why}; {end}"));
     }
     let setting = || "the cluster's setting is to watch and not to block".to_owned();
-    (terms.mode == EnforcementMode::Watch).then(setting)
+    (settings.mode == EnforcementMode::Watch).then(setting)
 }
 
 /// A person's reason, to be put behind a statement; nothing if there is none.

@@ -462,7 +462,7 @@ impl FirewallWorker {
         let needs_plan = change.partitions.is_outdated || change.spared.is_some();
         self.awaits_plan |= needs_plan;
         // These are rare and affect everything: the whole plan is simpler.
-        if change.never_block.is_some() || change.terms.is_some() || needs_plan {
+        if change.never_block.is_some() || change.settings.is_some() || needs_plan {
             self.ask_for_plan();
         }
     }
@@ -497,7 +497,7 @@ impl FirewallWorker {
         (self.is_plan_asked, self.awaits_plan) = (false, false);
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_EVERY;
         self.counters.next = Duration::ZERO;
-        let watching = why_watching(&plan.terms, self.host.identity.host);
+        let watching = why_watching(&plan.settings, self.host.identity.host);
         let has_mode_changed = self.watching.is_some() != watching.is_some();
         self.watching = watching;
         self.upto = upto;
@@ -558,7 +558,7 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         };
-        let layout = self.layout.with_traffic(traffic(&plan.terms, &self.connection_ports))?;
+        let layout = self.layout.with_traffic(traffic(&plan.settings, &self.connection_ports))?;
         let is_paused = self.host.clocks.now().monotonic < self.fast_path_paused_until;
         let layout = layout.with_fast_path(if is_paused { UseFastPath::Off } else { self.fast_path });
         if layout != self.layout {
@@ -575,7 +575,7 @@ impl FirewallWorker {
         }
         self.has_converged = true;
         let is_dropped = matches!(firewall.mode(), Enforcement::Enforcing { .. });
-        if !is_dropped || plan.terms.mode == EnforcementMode::Watch {
+        if !is_dropped || plan.settings.mode == EnforcementMode::Watch {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         }
@@ -604,7 +604,7 @@ impl FirewallWorker {
     }
 
     fn desired(&mut self, plan: &FirewallPlan, now: Timestamp) -> Desired {
-        if plan.terms.mode == EnforcementMode::Watch {
+        if plan.settings.mode == EnforcementMode::Watch {
             self.clear_provisional();
             return Desired { feeds: Some(Arc::default()), ..Desired::default() };
         }

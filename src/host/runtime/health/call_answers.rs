@@ -7,7 +7,7 @@ use log_format::time::Timestamp;
 use projections::decide::RecordedSystem;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::sensing::calls::Terms;
+use crate::runtime::sensing::calls::RecordingSettings;
 use crate::runtime::sensing::sensor::SensorState;
 
 pub(super) fn answer(
@@ -18,8 +18,8 @@ pub(super) fn answer(
     let (now, mut answer) = (host.clocks.system(), CallAnswer::default());
     for (system, partition) in systems {
         // The two hosts may differ for a moment on whose server it is.
-        let terms = Terms::of_owner(&host.views(), *system, partition);
-        let Some((search, open)) = terms.and_then(|terms| sensors.calls.search(*system, &terms, now)) else {
+        let settings = RecordingSettings::of_owner(&host.views(), *system, partition);
+        let Some((search, open)) = settings.and_then(|settings| sensors.calls.search(*system, &settings, now)) else {
             continue;
         };
         let since = match question {

@@ -7,7 +7,7 @@ use projections::alerts::{About, AlertKind};
 use projections::decide::RecordedSystem;
 
 use super::phones::Blocks;
-use crate::runtime::sensing::calls::{CallRecords, Terms};
+use crate::runtime::sensing::calls::{CallRecords, RecordingSettings};
 
 /// Adds a system's failing accounts and recent calls to its service. Returns how its calls sound,
 /// and the last hour of its offices and trunks.
@@ -22,7 +22,7 @@ pub(super) fn of_system(
     let Some(own) = recordings.systems.get_mut(&system) else { return Default::default() };
     service.failing_accounts =
         own.ledger.accounts.failing(now).iter().map(|own| u32::from(!own.stranger)).sum();
-    if !Terms::of(blocks.views, system).is_some_and(|terms| terms.keeps_calls()) {
+    if !RecordingSettings::of(blocks.views, system).is_some_and(|settings| settings.keeps_calls()) {
         return Default::default();
     }
     for (kind, side) in [

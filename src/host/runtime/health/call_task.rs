@@ -23,7 +23,7 @@ use super::monitor::has_come_live;
 use super::tolls::{self, TollWork};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
-use crate::runtime::sensing::calls::{Step, Terms};
+use crate::runtime::sensing::calls::{Step, RecordingSettings};
 use crate::runtime::sensing::sensor::SensorState;
 
 const STEP: Duration = Duration::from_secs(1);
@@ -83,15 +83,15 @@ impl BackgroundTask for CallTask {
         let revision = Some(self.host.views().compute.revision());
         let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
         let (host, sensors) = (Arc::clone(&self.host), Arc::clone(&self.sensors));
-        let terms = {
+        let settings = {
             let (views, now) = (host.views(), host.clocks.now().wall);
             Vec::from_iter(
-                step.systems.keys().filter_map(|system| Some((*system, tolls::terms(&views, *system, now)?))),
+                step.systems.keys().filter_map(|system| Some((*system, tolls::policy(&views, *system, now)?))),
             )
         };
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
-            let news = sensors.calls.judge_tolls(terms);
+            let news = sensors.calls.judge_tolls(settings);
             if expires || !matches!(written, Ok(false)) {
                 (tidy(&host, &sensors, expires).and(written), news)
             } else {
@@ -144,7 +144,7 @@ impl CallTask {
         let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
         let followed =
             own.map(|vps| RecordedSystem::Server(vps.id)).chain(named.filter(|named| known.contains(named)));
-        step.systems = followed.filter_map(|system| Some((system, Terms::of(&views, system)?))).collect();
+        step.systems = followed.filter_map(|system| Some((system, RecordingSettings::of(&views, system)?))).collect();
         let is_cut = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
                 && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
@@ -153,14 +153,14 @@ impl CallTask {
         let servers = step
             .systems
             .iter()
-            .flat_map(|(system, terms)| terms.addresses.iter().map(|address| (*address, *system)));
+            .flat_map(|(system, settings)| settings.addresses.iter().map(|address| (*address, *system)));
         let servers = BTreeMap::from_iter(servers);
         for (address, messages) in waiting {
             let Some(system) = servers.get(&address).copied().or_else(|| named_system(&views, address))
             else {
                 continue;
             };
-            step.systems.extend(Terms::of(&views, system).map(|terms| (system, terms)));
+            step.systems.extend(RecordingSettings::of(&views, system).map(|settings| (system, settings)));
             step.phones.extend(
                 self.informed.insert(address).then(|| (system, self.sensors.phones(&[address], now))),
             );
@@ -171,8 +171,8 @@ impl CallTask {
 
     /// Nothing if the engine service does not answer, or is too old to know the request.
     async fn audio(&mut self, step: &Step) -> Vec<ServerAudio> {
-        let servers = Vec::from_iter(step.systems.iter().filter_map(|(system, terms)| match system {
-            RecordedSystem::Server(id) => terms.keeps_calls().then_some(*id),
+        let servers = Vec::from_iter(step.systems.iter().filter_map(|(system, settings)| match system {
+            RecordedSystem::Server(id) => settings.keeps_calls().then_some(*id),
             RecordedSystem::Named(_) => None,
         }));
         if !std::mem::replace(&mut self.is_counting, !servers.is_empty()) && servers.is_empty() {
@@ -189,8 +189,8 @@ impl CallTask {
 /// The audio of each server, with that server's addresses.
 fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])> {
     step.audio.iter().filter_map(|audio| {
-        let terms = step.systems.get(&RecordedSystem::Server(audio.vps))?;
-        Some((audio, terms.addresses.as_slice()))
+        let settings = step.systems.get(&RecordedSystem::Server(audio.vps))?;
+        Some((audio, settings.addresses.as_slice()))
     })
 }
 
@@ -212,8 +212,8 @@ fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     }
     let network = folder.system.replace('_', "/").parse().ok();
     let named = network.filter(|network| views.endpoints.iter().any(|(named, _)| named == *network));
-    let terms = named.and_then(|network| Terms::of(views, RecordedSystem::Named(network)));
-    terms.filter(|terms| terms.folder == *folder).map(|terms| terms.retention).unwrap_or_default()
+    let settings = named.and_then(|network| RecordingSettings::of(views, RecordedSystem::Named(network)));
+    settings.filter(|settings| settings.folder == *folder).map(|settings| settings.retention).unwrap_or_default()
 }
 
 fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<()> {

@@ -32,14 +32,14 @@ const PROBLEM_LASTS: Duration = Duration::from_secs(120);
 type Request = JoinHandle<Option<String>>;
 
 /// `None` for a server that the log does not have.
-pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
+pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
     let (compute, settings) = (&views.compute, views.settings.current());
-    let (terms, about) = match system {
+    let (policy, about) = match system {
         RecordedSystem::Server(id) => {
             let vps = compute.vps(id)?;
             // The home and the format may be known here a moment before the log has them.
             let gap = compute.toll_gap(vps, settings);
-            let terms = TollPolicy {
+            let policy = TollPolicy {
                 is_judged: compute.fraud_mode(&vps.profile, settings) != RuleMode::Off,
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: vps.profile.is_home_only(),
@@ -52,7 +52,7 @@ pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) 
                 habits: compute.call_habits(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
-            (terms, About::server(vps))
+            (policy, About::server(vps))
         }
         RecordedSystem::Named(network) => {
             let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
@@ -63,8 +63,8 @@ pub(super) fn terms(views: &ReadModels, system: RecordedSystem, now: Timestamp) 
     let alerts = &views.mail.alerts;
     let dismissed_at =
         alerts.has_dismissals().then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
-    let dismissed_at = dismissed_at.flatten().unwrap_or_default().max(terms.dismissed_at);
-    Some(TollPolicy { dismissed_at, cluster_home: compute.home_of(None), ..terms })
+    let dismissed_at = dismissed_at.flatten().unwrap_or_default().max(policy.dismissed_at);
+    Some(TollPolicy { dismissed_at, cluster_home: compute.home_of(None), ..policy })
 }
 
 /// What is on its way. Each server has one request to the engine service at a time.

@@ -27,14 +27,14 @@ const MAX_BYTES: usize = 128 << 20;
 
 /// Where and for how long the calls of a system are kept.
 #[derive(Clone)]
-pub(crate) struct Terms {
+pub(crate) struct RecordingSettings {
     pub(crate) folder: Folder,
     pub(crate) retention: CallRetention,
     /// Those of a server.
     pub(crate) addresses: Vec<IpAddr>,
 }
 
-impl Terms {
+impl RecordingSettings {
     /// `None` for a server that the log does not have.
     pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
         let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
@@ -74,7 +74,7 @@ pub(crate) struct Waiting {
 
 /// What is in memory of one system.
 pub(crate) struct Recording {
-    terms: Terms,
+    settings: RecordingSettings,
     pub(crate) ledger: Ledger,
     pub(crate) trend: Trend,
     /// The revision of its stored calls that the trend has counted.
@@ -95,7 +95,7 @@ pub(crate) struct Recordings {
 pub(crate) struct Step {
     pub(crate) now: Timestamp,
     /// The systems that this host follows.
-    pub(crate) systems: BTreeMap<RecordedSystem, Terms>,
+    pub(crate) systems: BTreeMap<RecordedSystem, RecordingSettings>,
     /// The servers that have left this host, and have not taken their calls along.
     pub(crate) cut: BTreeSet<RecordedSystem>,
     pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
@@ -165,30 +165,30 @@ impl CallRecords {
     /// Looks for toll fraud in the open calls of these systems.
     pub(crate) fn judge_tolls(
         &self,
-        terms: Vec<(RecordedSystem, TollPolicy)>,
+        settings: Vec<(RecordedSystem, TollPolicy)>,
     ) -> Vec<(RecordedSystem, TollActions)> {
         let recordings = &mut *self.recordings();
-        let judge = |(system, terms)| {
+        let judge = |(system, settings)| {
             let own = recordings.systems.get_mut(&system)?;
-            Some((system, own.tolls.step(&mut own.ledger, &terms, recordings.now)))
+            Some((system, own.tolls.step(&mut own.ledger, &settings, recordings.now)))
         };
-        terms.into_iter().filter_map(judge).collect()
+        settings.into_iter().filter_map(judge).collect()
     }
 
     /// The stored and the open calls of a system at one time.
     pub(crate) fn search(
         &self,
         system: RecordedSystem,
-        terms: &Terms,
+        settings: &RecordingSettings,
         now: Timestamp,
     ) -> Option<(Search, Vec<CallRecord>)> {
         let (store, recordings) = (self.store(), self.recordings());
         let own = recordings
             .systems
             .get(&system)
-            .filter(|own| own.terms.folder == terms.folder && terms.keeps_calls());
+            .filter(|own| own.settings.folder == settings.folder && settings.keeps_calls());
         let open = own.into_iter().flat_map(|own| own.ledger.open_calls(now)).collect();
-        Some((Search::new(store.as_ref()?, &terms.folder, terms.retention, now), open))
+        Some((Search::new(store.as_ref()?, &settings.folder, settings.retention, now), open))
     }
 
     /// Follows what has happened, and writes what is complete. Returns whether there was any.
@@ -206,14 +206,14 @@ impl CallRecords {
             outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
         }
         left.iter().for_each(|folder| store.seal(folder));
-        for (system, terms) in behind {
-            let stored = Trend::stored(&Search::new(store, &terms.folder, terms.retention, now), now);
+        for (system, settings) in behind {
+            let stored = Trend::stored(&Search::new(store, &settings.folder, settings.retention, now), now);
             if let Some(own) = self.recordings().systems.get_mut(&system) {
                 own.trend.catch_up(stored, now);
             }
         }
         for own in self.recordings().systems.values_mut() {
-            own.counted_revision = store.revision(&own.terms.folder);
+            own.counted_revision = store.revision(&own.settings.folder);
         }
         outcome
     }
@@ -230,10 +230,10 @@ fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mu
 impl Recordings {
     /// The systems whose stored calls have changed by other means than their own recording, such as
     /// a handover from a former host.
-    fn behind(&self, store: &Store) -> Vec<(RecordedSystem, Terms)> {
-        let is_behind = |own: &Recording| own.counted_revision != store.revision(&own.terms.folder);
-        let behind = self.systems.iter().filter(|(_, own)| own.terms.keeps_calls() && is_behind(own));
-        behind.map(|(system, own)| (*system, own.terms.clone())).collect()
+    fn behind(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
+        let is_behind = |own: &Recording| own.counted_revision != store.revision(&own.settings.folder);
+        let behind = self.systems.iter().filter(|(_, own)| own.settings.keeps_calls() && is_behind(own));
+        behind.map(|(system, own)| (*system, own.settings.clone())).collect()
     }
 
     /// Returns what is to be written, and the folders of the systems that have left.
@@ -243,8 +243,8 @@ impl Recordings {
     ) -> (Vec<(Folder, PendingRecords, u64)>, Vec<Folder>) {
         self.now = now;
         let has_left = |system: &RecordedSystem, own: &mut Recording| {
-            let same = systems.get(system).filter(|terms| terms.folder == own.terms.folder);
-            same.map(|terms| own.terms.clone_from(terms)).is_none()
+            let same = systems.get(system).filter(|settings| settings.folder == own.settings.folder);
+            same.map(|settings| own.settings.clone_from(settings)).is_none()
         };
         let mut gone = Vec::new();
         for (system, mut own) in self.systems.extract_if(.., has_left) {
@@ -255,9 +255,9 @@ impl Recordings {
             }
             gone.push(own);
         }
-        for (system, terms) in systems {
+        for (system, settings) in systems {
             self.systems.entry(system).or_insert_with(|| Recording {
-                terms,
+                settings,
                 ledger: Ledger::default(),
                 trend: Trend::default(),
                 counted_revision: 0,
@@ -285,23 +285,23 @@ impl Recordings {
         calls::bound_together(self.systems.values_mut().map(|own| &mut own.ledger));
         let audio = BTreeMap::from_iter(audio.into_iter().map(|own| (RecordedSystem::Server(own.vps), own)));
         calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, own)| {
-            own.ledger.record_audio(audio.get(system)?, &own.terms.addresses, now);
+            own.ledger.record_audio(audio.get(system)?, &own.settings.addresses, now);
             Some(&mut own.ledger)
         }));
         let all = self.systems.values_mut().chain(&mut gone);
         let harvests = all.filter_map(|own| own.pending_records(&mut self.uplink, now)).collect();
-        (harvests, gone.into_iter().map(|own| own.terms.folder).collect())
+        (harvests, gone.into_iter().map(|own| own.settings.folder).collect())
     }
 }
 
 impl Recording {
     fn pending_records(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, PendingRecords, u64)> {
         let (mut pending_records, skipped) = (self.ledger.pending_records(now), std::mem::take(&mut self.skipped));
-        if !self.terms.keeps_calls() {
+        if !self.settings.keeps_calls() {
             self.trend = Trend::default();
             return None;
         }
-        if self.terms.retention.message_days == 0 {
+        if self.settings.retention.message_days == 0 {
             (pending_records.of_calls, pending_records.of_accounts) = Default::default();
         }
         for call in &pending_records.ended {
@@ -310,6 +310,6 @@ impl Recording {
                 uplink.add(call.blame == Some(Blame::Uplink), now);
             }
         }
-        Some((self.terms.folder.clone(), pending_records, skipped))
+        Some((self.settings.folder.clone(), pending_records, skipped))
     }
 }

@@ -19,7 +19,7 @@ const COUNT_EVERY: Duration = Duration::from_secs(5);
 pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
     orders: FirewallHandle,
-    known: Terms,
+    known: GeoInputs,
     /// The countries that partitions name, and the database from which their networks are.
     of_partitions: (Named, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
@@ -36,7 +36,7 @@ type Named = std::collections::BTreeSet<Option<log_format::event::Country>>;
 
 /// What the blocked networks depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Terms {
+struct GeoInputs {
     protection: GeoProtection,
     database: Option<FileDigest>,
 }
@@ -44,7 +44,7 @@ struct Terms {
 impl CountryBlocks {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo, orders: FirewallHandle) -> Self {
         // A new firewall blocks no country.
-        let known = Terms { protection: GeoProtection::default(), database: None };
+        let known = GeoInputs { protection: GeoProtection::default(), database: None };
         Self {
             lookup: Arc::new(Lookup { geo, host }),
             orders,
@@ -60,19 +60,19 @@ impl BackgroundTask for CountryBlocks {
     const PAUSE: Duration = Duration::from_millis(200);
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let (terms, now) = (self.lookup.terms(), self.lookup.host.clocks.now().monotonic);
+        let (inputs, now) = (self.lookup.inputs(), self.lookup.host.clocks.now().monotonic);
         let next = Next::OnLogOrAfter(COUNT_EVERY);
-        let is_new = terms != self.known && (terms.protection.is_on || self.known.protection.is_on);
+        let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
         if is_new {
             let (lookup, orders) = (Arc::clone(&self.lookup), self.orders.clone());
-            let protection = terms.protection.clone();
+            let protection = inputs.protection.clone();
             let moved = tokio::task::spawn_blocking(move || orders.countries(lookup.networks(&protection)));
             if moved.await.is_err() {
                 return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
         }
         let named = self.lookup.named_by_partitions();
-        let database = terms.database.filter(|_| !named.is_empty());
+        let database = inputs.database.filter(|_| !named.is_empty());
         let wanted = (named, database);
         if wanted != self.of_partitions {
             let (lookup, orders, named) = (Arc::clone(&self.lookup), self.orders.clone(), wanted.0.clone());
@@ -83,7 +83,7 @@ impl BackgroundTask for CountryBlocks {
             }
             self.of_partitions = wanted;
         }
-        self.known = terms;
+        self.known = inputs;
         if self.next_count <= now {
             self.next_count = now + COUNT_EVERY;
             let lookup = Arc::clone(&self.lookup);
@@ -99,10 +99,10 @@ impl Lookup {
         state.registered_from.send_replace(state.registered.by_country(&self.geo, now));
     }
 
-    fn terms(&self) -> Terms {
+    fn inputs(&self) -> GeoInputs {
         let views = self.host.views();
         let protection = views.settings.current().geo.clone();
-        Terms { protection, database: self.geo.now().database.map(|database| database.file.digest) }
+        GeoInputs { protection, database: self.geo.now().database.map(|database| database.file.digest) }
     }
 
     /// A partition that allows countries drops all others that are known.

@@ -61,7 +61,7 @@ fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
 fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
     let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
-    if find_site(&views, call.rights()?, site)?.site.terms().is_none() {
+    if find_site(&views, call.rights()?, site)?.site.policy().is_none() {
         let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
         return Err(Refused::Conflict("wrong_side", detail).into());
     }
@@ -201,7 +201,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let to = form.to.as_ref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
-    if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.terms().is_some() {
+    if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.policy().is_some() {
         let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
         return Err(Refused::Conflict("wrong_side", detail).into());
     }

@@ -128,7 +128,7 @@ pub struct NewInvitation {
     /// The partition that owns the copies; `None`: `system`.
     pub partition: Option<String>,
     /// Quota and retention.
-    pub terms: SourceChange,
+    pub policy: SourceChange,
 }
 
 /// A site that has accepted this cluster's key.

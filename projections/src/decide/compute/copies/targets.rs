@@ -40,7 +40,7 @@ impl Compute {
     /// Until when a host that is away keeps its copies.
     fn expected_until(&self, host: HostId) -> Option<Timestamp> {
         let leases = self.leases_of(host);
-        let orderly = leases.terms.absence.map(|_| leases.since.after(ORDERLY_ABSENCE));
+        let orderly = leases.policy.absence.map(|_| leases.since.after(ORDERLY_ABSENCE));
         let sudden = self.down_since(host).map(|since| since.after(SUDDEN_ABSENCE));
         #[cfg(bug = "silent_target_replaced")]
         let sudden = sudden.filter(|_| !log_format::planted::is_on("silent_target_replaced"));

@@ -117,15 +117,15 @@ impl Compute {
     pub(in crate::decide::compute) fn evolve_partition(&mut self, event: &AccountEvent) {
         if let AccountEvent::PartitionCreated(created) = event {
             self.usage.add_customer(&created.partition);
-            self.terms.with_share.extend(self.has(Feature::CustomerTerms).then(|| created.partition.clone()));
+            self.customer_limits.with_share.extend(self.has(Feature::CustomerLimits).then(|| created.partition.clone()));
         } else if let AccountEvent::PartitionRemoved(PartitionRemoved { partition }) = event {
             self.set_data_aside(partition);
             self.usage.remove_customer(partition);
-            self.terms.of_partitions.remove(partition);
-            self.terms.of_deleted.remove(partition);
-            self.terms.with_share.remove(partition);
-            self.terms.suspended.remove(partition);
-            self.terms.remembered.retain(|_, spec| spec.partition != *partition);
+            self.customer_limits.of_partitions.remove(partition);
+            self.customer_limits.of_deleted.remove(partition);
+            self.customer_limits.with_share.remove(partition);
+            self.customer_limits.suspended.remove(partition);
+            self.customer_limits.remembered.retain(|_, spec| spec.partition != *partition);
             self.withdraw_offers(partition);
             self.quotas.remove(partition);
             self.descriptions.remove(partition);
@@ -140,7 +140,7 @@ impl Compute {
             self.removals.remove(partition);
         } else if let AccountEvent::PartitionSuspended(suspended) = event {
             self.removals.extend(suspended.is_removed.then(|| suspended.partition.clone()));
-            self.terms.suspended.insert(suspended.partition.clone());
+            self.customer_limits.suspended.insert(suspended.partition.clone());
             // A removal suspends without a reason, so one with a reason is a person's.
             let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
             let his = self.kept.customers.iter_mut().filter(|kept| kept.partition == suspended.partition);
@@ -156,7 +156,7 @@ impl Compute {
         } else if let AccountEvent::PartitionResumed(resumed) = event {
             self.removals.remove(&resumed.partition);
             self.drop_removal(&resumed.partition);
-            self.terms.suspended.remove(&resumed.partition);
+            self.customer_limits.suspended.remove(&resumed.partition);
         }
     }
 }

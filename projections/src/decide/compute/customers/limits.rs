@@ -8,7 +8,7 @@ use log_format::ids::VpsId;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::options::{check_option, is_looser};
-use crate::decide::compute::state::terms::{Imposed, Limits};
+use crate::decide::compute::state::customer_limits::{Imposed, Limits};
 use crate::decide::compute::state::{Compute, Vps};
 use crate::decide::compute::values::DEFAULT_GRACE;
 use crate::decide::{Refused, SYSTEM};
@@ -21,19 +21,19 @@ impl Compute {
     /// deleted servers had from the provider.
     pub fn limits_of(&self, partition: &str) -> Limits {
         Limits::default()
-            .and(self.terms.of_partitions.get(partition))
-            .and(self.terms.of_deleted.get(partition))
+            .and(self.customer_limits.of_partitions.get(partition))
+            .and(self.customer_limits.of_deleted.get(partition))
     }
 
     /// Whether a server's customer is suspended.
     pub fn is_suspended(&self, vps: &Vps) -> bool {
-        self.terms.suspended.contains(&vps.profile.partition)
+        self.customer_limits.suspended.contains(&vps.profile.partition)
     }
 
     /// The seconds that an order of the provider waits for a server to shut down. A longer grace
     /// period than the default counts only if the provider has given it.
     pub fn grace_for_provider(&self, vps: &Vps) -> u32 {
-        let given = self.terms.of_servers.get(&vps.id).map_or(0, |imposed| imposed.grace_seconds);
+        let given = self.customer_limits.of_servers.get(&vps.id).map_or(0, |imposed| imposed.grace_seconds);
         let own = vps.profile.grace_seconds;
         if vps.profile.partition == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
     }
@@ -58,7 +58,7 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_limits_imposed(&mut self, imposed: &LimitsImposed) {
         let LimitsImposed { partition, vps, limits, grace_seconds } = imposed;
-        if let Some(of_deleted) = self.terms.of_deleted.get_mut(partition) {
+        if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(partition) {
             for limit in limits {
                 if vps.is_none() || !of_deleted.admit(limit) {
                     of_deleted.lift(limit);
@@ -67,11 +67,11 @@ impl Compute {
         }
         let own = match vps {
             Some(id) => {
-                let own = self.terms.of_servers.entry(*id).or_default();
+                let own = self.customer_limits.of_servers.entry(*id).or_default();
                 own.grace_seconds = grace_seconds.unwrap_or(own.grace_seconds);
                 &mut own.limits
             }
-            None => self.terms.of_partitions.entry(partition.clone()).or_default(),
+            None => self.customer_limits.of_partitions.entry(partition.clone()).or_default(),
         };
         limits.iter().for_each(|limit| own.set(limit));
     }
@@ -79,7 +79,7 @@ impl Compute {
     /// For a server whose limits have no author in the log, or that gets another owner.
     pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: VpsId) {
         if let Some(VpsSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|vps| &vps.profile) {
-            self.terms
+            self.customer_limits
                 .of_servers
                 .insert(id, Imposed { limits: Limits::among(options), grace_seconds: *grace_seconds });
         }
@@ -87,9 +87,9 @@ impl Compute {
 
     /// Call it before the server is removed.
     pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: VpsId) {
-        let imposed = self.terms.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
+        let imposed = self.customer_limits.of_servers.remove(&id).filter(|own| own.limits != Limits::default());
         if let Some((imposed, vps)) = imposed.zip(self.servers.get(&id)) {
-            let kept = self.terms.of_deleted.entry(vps.profile.partition.clone()).or_default();
+            let kept = self.customer_limits.of_deleted.entry(vps.profile.partition.clone()).or_default();
             *kept = imposed.limits.and(Some(kept));
         }
     }
@@ -143,11 +143,11 @@ impl Rules<'_> {
     ) {
         let limits = if self.is_provider() {
             let mut of_partition =
-                Limits::default().and(self.compute.terms.of_partitions.get(&spec.partition));
+                Limits::default().and(self.compute.customer_limits.of_partitions.get(&spec.partition));
             spec.options.iter().for_each(|named| of_partition.lift(named));
             of_partition
         } else {
-            let imposed = original.and_then(|id| self.compute.terms.of_servers.get(&id));
+            let imposed = original.and_then(|id| self.compute.customer_limits.of_servers.get(&id));
             self.compute.limits_of(&spec.partition).and(imposed.map(|imposed| &imposed.limits))
         };
         self.compute.tighten(spec, place, limits.options());

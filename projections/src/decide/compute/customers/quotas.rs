@@ -61,7 +61,7 @@ impl Compute {
 
     /// A partition's quota; `None` for the partition system, which has none.
     pub fn quota(&self, partition: &str, resource: Resource) -> Option<u64> {
-        let has_share = resource == Resource::Memory && self.terms.with_share.contains(partition);
+        let has_share = resource == Resource::Memory && self.customer_limits.with_share.contains(partition);
         let of_hosts =
             self.engine_hosts().filter(|_| has_share).filter_map(|host| self.bookable_memory(host));
         let share = of_hosts.reduce(u64::saturating_add).map_or(u64::MAX, |all| all / MEMORY_SHARE_DIVISOR);

@@ -57,8 +57,8 @@ impl<'a> Rules<'a> {
     pub(super) fn begin_removal(&self, partition: String, is_purged: bool) -> Decided {
         self.need_to_manage(&partition)?;
         self.need_all_of_a_customer()?;
-        let mut sources = self.compute.sites().filter_map(|state| state.site.terms());
-        if sources.any(|terms| terms.partition == partition) {
+        let mut sources = self.compute.sites().filter_map(|state| state.site.policy());
+        if sources.any(|customer_limits| customer_limits.partition == partition) {
             return Err(Refused::InUse(partition, "sites"));
         }
         let keeping = match (is_purged, self.compute.removal_of(&partition)) {

@@ -27,7 +27,7 @@ fn counted(spec: &VpsSpec, measured: u64) -> u64 {
 impl Compute {
     /// The bytes with which a server counts for the quota of disks.
     pub(super) fn disk_of(&self, id: VpsId, spec: &VpsSpec) -> u64 {
-        counted(spec, self.terms.volumes.get(&id).copied().unwrap_or(0))
+        counted(spec, self.customer_limits.volumes.get(&id).copied().unwrap_or(0))
     }
 
     /// Gives a customer's new container the disk with which his quota counts it. It may be larger
@@ -43,7 +43,7 @@ impl Compute {
         if matches!(work, JobKind::Create { .. } | JobKind::Import) {
             spec.set(VpsOption::Disk(NOMINAL_DISK_BYTES));
         } else if let JobKind::Clone { original } = work {
-            let measured = self.terms.volumes.get(original).copied().unwrap_or(0);
+            let measured = self.customer_limits.volumes.get(original).copied().unwrap_or(0);
             spec.set(VpsOption::Disk(
                 NOMINAL_DISK_BYTES.max(measured.saturating_add(measured / CLONE_ROOM_DIVISOR)),
             ));

@@ -112,7 +112,7 @@ impl Compute {
     /// service is silent, so that its kernel unplugs them.
     pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
         let failed =
-            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).terms.unplugs);
+            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
         let stalled = || self.fault_since(host, &HostFault::Stalled).filter(|_| self.has_leases(host));
         self.silent.get(&host).copied().or(failed.map(|known| known.failed_at)).or_else(stalled)
     }

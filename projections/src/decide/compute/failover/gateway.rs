@@ -113,7 +113,7 @@ impl Compute {
         if self.network_fence(network) == NetworkFence::Majority {
             return Some(FenceGap::Chosen);
         }
-        if !self.has_leases(host) || !self.leases_of(host).terms.unplugs {
+        if !self.has_leases(host) || !self.leases_of(host).policy.unplugs {
             return Some(FenceGap::Kernel);
         }
         let Some(path) = self.path_of(host, name) else { return Some(FenceGap::Untested) };

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Absence, Condition, Event, FailoverMode, Feature, JobKind, LeaseTerms, LeaseTermsSet, LeasesWaived,
+    Absence, Condition, Event, FailoverMode, Feature, JobKind, LeasePolicy, LeasePolicySet, LeasesWaived,
     SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, VpsId};
@@ -29,13 +29,13 @@ impl Compute {
     /// The terms of a host's leases. A host that has set none stops its servers when their leases
     /// end.
     pub fn leases_of(&self, host: HostId) -> HostLeases {
-        let none = HostLeases { terms: LeaseTerms::default(), since: Timestamp::ZERO };
+        let none = HostLeases { policy: LeasePolicy::default(), since: Timestamp::ZERO };
         self.leases.get(&host).copied().unwrap_or(none)
     }
 
     /// Whether a host is silent, or has said that it stops.
     pub fn is_away(&self, host: HostId) -> bool {
-        self.silent.contains_key(&host) || self.leases_of(host).terms.absence.is_some()
+        self.silent.contains_key(&host) || self.leases_of(host).policy.absence.is_some()
     }
 
     /// Whether another host could take a server over, now or after a running job. Such a server
@@ -138,13 +138,13 @@ impl Compute {
     /// start it again.
     fn is_off_for_certain(&self, vps: &Vps) -> bool {
         (!vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)))
-            || self.leases_of(vps.place.host).terms.absence == Some(Absence::ShutDown)
+            || self.leases_of(vps.place.host).policy.absence == Some(Absence::ShutDown)
     }
 
     /// The length of a host's leases. A new host has them a moment before the log has their terms.
     pub fn lease_length(&self, host: HostId) -> Duration {
         let declared = self.host(host).map_or(0, |known| known.lease_seconds);
-        Duration::from_secs(declared.max(self.leases_of(host).terms.seconds).into())
+        Duration::from_secs(declared.max(self.leases_of(host).policy.seconds).into())
     }
 
     /// How long after its host has taken a long lease a server is certainly off the network; zero
@@ -159,16 +159,16 @@ impl Compute {
     }
 
     fn wait_for(&self, vps: &Vps, lease: Duration) -> Duration {
-        let terms = self.leases_of(vps.place.host).terms;
+        let policy = self.leases_of(vps.place.host).policy;
         #[cfg(bug = "old_host_not_awaited")]
-        let terms = LeaseTerms {
-            unplugs: terms.unplugs || log_format::planted::is_on("old_host_not_awaited"),
-            ..terms
+        let policy = LeasePolicy {
+            unplugs: policy.unplugs || log_format::planted::is_on("old_host_not_awaited"),
+            ..policy
         };
         // An armed server has no lease that outlasts the claims.
         if self.is_off_for_certain(vps) || self.is_armed(vps.id) {
             Duration::ZERO
-        } else if terms.unplugs {
+        } else if policy.unplugs {
             lease + lease / DRIFT_DIVISOR + UNPLUG_MARGIN
         } else {
             lease + Duration::from_secs(vps.longest_grace.into()) + STOP_MARGIN
@@ -179,7 +179,7 @@ impl Compute {
     /// while the host answers. It is for people: hosts count by their own clocks.
     pub fn lease_end(&self, vps: &Vps) -> Option<Timestamp> {
         let leases = self.leases_of(vps.place.host);
-        let stopped = leases.terms.absence.map(|_| leases.since.after(self.wait_after_stop(vps)));
+        let stopped = leases.policy.absence.map(|_| leases.since.after(self.wait_after_stop(vps)));
         let silent = self.silent.get(&vps.place.host).map(|heard| heard.after(self.wait_after_renewal(vps)));
         stopped.max(silent)
     }
@@ -192,8 +192,8 @@ impl Compute {
         (is_forced || has_lease) && job.step() == Some(Step::Stop) && job.failures == 0
     }
 
-    pub(in crate::decide::compute) fn apply_lease_terms(&mut self, set: &LeaseTermsSet, at: Timestamp) {
-        self.leases.insert(set.host, HostLeases { terms: set.terms, since: at });
+    pub(in crate::decide::compute) fn apply_lease_policy(&mut self, set: &LeasePolicySet, at: Timestamp) {
+        self.leases.insert(set.host, HostLeases { policy: set.policy, since: at });
     }
 
     pub(in crate::decide::compute) fn apply_leases_waived(&mut self, waived: &LeasesWaived, at: Timestamp) {
@@ -206,10 +206,10 @@ impl Compute {
 impl Rules<'_> {
     /// A host that stops frees the servers that only it could take over in the same entry, since
     /// their hosts may have no majority afterwards.
-    pub(in crate::decide::compute) fn set_lease_terms(
+    pub(in crate::decide::compute) fn set_lease_policy(
         &self,
         replaced: Timestamp,
-        terms: LeaseTerms,
+        policy: LeasePolicy,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         #[cfg(bug = "late_terms_accepted")]
@@ -219,14 +219,14 @@ impl Rules<'_> {
         };
         self.compute.host(host).filter(|_| self.compute.leases_of(host).since == replaced)?;
         let is_freed = |vps: &&Vps| {
-            terms.absence.is_some()
+            policy.absence.is_some()
                 && vps.place.host != host
                 && !self.compute.is_away(vps.place.host)
                 && !self.compute.may_waive(vps)
                 && self.compute.may_waive_without(vps, Some(host))
         };
         let waived = waiver_events(self.compute.servers().filter(is_freed), true);
-        Some([LeaseTermsSet { host, terms }.into()].into_iter().chain(waived).collect())
+        Some([LeasePolicySet { host, policy }.into()].into_iter().chain(waived).collect())
     }
 
     pub(in crate::decide::compute) fn waive_leases(&self, servers: &[VpsId]) -> Vec<Event> {

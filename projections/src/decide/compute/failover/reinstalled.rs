@@ -133,7 +133,7 @@ impl Compute {
 }
 
 const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
-    if let SiteRole::Source(terms) = role { Some(&mut terms.host) } else { None }
+    if let SiteRole::Source(policy) = role { Some(&mut policy.host) } else { None }
 }
 
 impl Rules<'_> {

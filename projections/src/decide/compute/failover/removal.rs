@@ -37,7 +37,7 @@ impl Compute {
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
         let is_only_there =
             |added: &&AddedImage| added.places.iter().map(|place| place.host == host).min() == Some(true);
-        let sources = self.sites().filter(|state| state.site.terms().is_some_and(|own| own.host == host));
+        let sources = self.sites().filter(|state| state.site.policy().is_some_and(|own| own.host == host));
         HostTies {
             copies: self.points().filter(|point| self.goes_with(point, host)).filter(is_copy).collect(),
             abandoned: self.abandoned_on(host).collect(),

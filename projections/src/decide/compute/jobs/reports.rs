@@ -41,7 +41,7 @@ impl Rules<'_> {
             Report::Filtered(reports) => Some(self.record_filtered(reports)),
             Report::SipAnswered(vps, port) => self.record_sip_answer(vps, port),
             Report::Silent(vps, since) => self.restart_silent_server(vps, since),
-            Report::Terms(replaced, terms) => self.set_lease_terms(replaced, terms),
+            Report::LeasePolicy(replaced, policy) => self.set_lease_policy(replaced, policy),
             Report::Waive(servers) => Some(self.waive_leases(&servers)),
             Report::Leased(servers) => Some(self.end_waivers(&servers)),
             Report::Lapsed(job) => self.compute.job(job).and_then(|job| self.record_lapse(job)),
@@ -143,7 +143,7 @@ impl Rules<'_> {
         }
         // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
         // for the end of the lease instead.
-        let outwaits = self.compute.may_lapse(job) && self.compute.leases_of(job.at.host).terms.unplugs;
+        let outwaits = self.compute.may_lapse(job) && self.compute.leases_of(job.at.host).policy.unplugs;
         if reporter != job.host() || self.removed_target(job).is_some() || (outwaits && result.is_err()) {
             return None;
         }

@@ -3,7 +3,7 @@
 
 use log_format::event::{
     CertificateChange, CertificateChanged, Event, ForwardSet, Point, Reachability, ReachabilityLost,
-    SnapshotPurpose, SourceTerms, Subject, VpsSpec,
+    SnapshotPurpose, SourcePolicy, Subject, VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -20,7 +20,7 @@ pub(in crate::decide::compute) enum Origin<'a> {
     /// That of a manifest, which names this server as its original.
     Manifest(Option<VpsId>),
     /// That of a source with these terms.
-    Source(&'a SourceTerms),
+    Source(&'a SourcePolicy),
 }
 
 /// What `had` has and `got` lacks.
@@ -33,22 +33,22 @@ fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
 
 impl Compute {
     /// What a server of a source would lack after its takeover, by the networks and names of this cluster.
-    pub fn lost_in_takeover(&self, theirs: &VpsSpec, terms: &SourceTerms) -> Reachability {
-        beyond(theirs.reachability(), &self.granted_to_source(theirs, terms))
+    pub fn lost_in_takeover(&self, theirs: &VpsSpec, policy: &SourcePolicy) -> Reachability {
+        beyond(theirs.reachability(), &self.granted_to_source(theirs, policy))
     }
 
     /// A source takes no port of a host. It gets a name only if that was given to it, or if the
     /// name has to lead to its server before it is proven.
-    fn granted_to_source(&self, theirs: &VpsSpec, terms: &SourceTerms) -> Reachability {
+    fn granted_to_source(&self, theirs: &VpsSpec, policy: &SourcePolicy) -> Reachability {
         let mut granted = theirs.reachability().clone();
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
-                let is_mapped = terms.networks.iter().any(|(_, own)| own.eq_ignore_ascii_case(&network.name));
-                self.routing_of(network).is_routed && (is_mapped || network.partition == terms.partition)
+                let is_mapped = policy.networks.iter().any(|(_, own)| own.eq_ignore_ascii_case(&network.name));
+                self.routing_of(network).is_routed && (is_mapped || network.partition == policy.partition)
             })
         });
         granted.names.retain(|name| {
-            let is_given = is_among(self.certificate_names(&terms.partition), name);
+            let is_given = is_among(self.certificate_names(&policy.partition), name);
             self.acme().is_some_and(|own| is_given || own.settings.dns_hook.is_none())
         });
         granted
@@ -118,7 +118,7 @@ impl<'a> Rules<'a> {
     ) -> (Reachability, Reachability) {
         let had = then.reachability().clone();
         match origin {
-            Origin::Source(terms) => (had, self.compute.granted_to_source(then, terms)),
+            Origin::Source(policy) => (had, self.compute.granted_to_source(then, policy)),
             Origin::Manifest(original) if !self.keeps_settings => {
                 let known =
                     original.filter(|_| self.is_provider()).and_then(|id| self.compute.last_granted(id));

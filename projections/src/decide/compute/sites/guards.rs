@@ -17,13 +17,13 @@ impl Compute {
     pub(in crate::decide::compute) fn granted_to(&self, id: VpsId) -> Option<&VpsSpec> {
         let is_own = |point: &&Point| self.facts(point).is_some_and(|facts| !facts.is_found);
         let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
-        self.vps(id).map(|vps| &vps.profile).or_else(copied).or_else(|| self.terms.remembered.get(&id))
+        self.vps(id).map(|vps| &vps.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
     }
 
     /// The events with which a backup of the cluster's state knows what each server was granted.
     pub fn grants(&self) -> Vec<Event> {
         let mut ids = Vec::from_iter(
-            self.servers.keys().chain(self.deleted.keys()).chain(self.terms.remembered.keys()),
+            self.servers.keys().chain(self.deleted.keys()).chain(self.customer_limits.remembered.keys()),
         );
         ids.sort();
         ids.dedup();

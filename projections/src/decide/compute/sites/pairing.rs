@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Destination, FailoverPolicy, Point, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
-    SiteRemoved, SiteRole, SnapshotPurpose, SourceTerms, Whereabouts, WhereaboutsSet,
+    SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, Whereabouts, WhereaboutsSet,
 };
 use log_format::ids::{Epoch, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -41,7 +41,7 @@ impl Compute {
 
     /// The source that uses a pairing to send its copies here.
     pub fn source_with(&self, id: PairingId) -> Option<&Site> {
-        self.sites().map(|state| &state.site).find(|site| site.id == id && site.terms().is_some())
+        self.sites().map(|state| &state.site).find(|site| site.id == id && site.policy().is_some())
     }
 
     /// The servers of a source, by their ids in this cluster.
@@ -128,7 +128,7 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_whereabouts(&mut self, set: &WhereaboutsSet, at: Timestamp) {
         let (id, site) = (set.subject.id, set.site.clone());
         let returning = if let Whereabouts::Returning(point) = set.whereabouts { Some(point) } else { None };
-        if self.site(&site).is_some_and(|state| state.site.terms().is_some()) {
+        if self.site(&site).is_some_and(|state| state.site.policy().is_some()) {
             let was_off = self.is_off_here(id);
             self.change_source_server(id, |own| (own.returning, own.was_off) = (returning, was_off));
         } else if self.kept_server(id).is_some() {
@@ -168,17 +168,17 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a cluster that sends its copies here.
-    pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourceTerms), Refused> {
+    pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourcePolicy), Refused> {
         let site = self.site(name)?;
         let advice = "keeps replicas of this cluster and sends none; run the command there";
-        Ok((site, site.terms().ok_or_else(|| Refused::invalid("site", name, advice))?))
+        Ok((site, site.policy().ok_or_else(|| Refused::invalid("site", name, advice))?))
     }
 
     /// Finds a cluster that keeps copies of this one.
     pub(in crate::decide::compute) fn target_site(&self, name: &str) -> Result<&'a Site, Refused> {
         let site = self.site(name)?;
         let advice = "sends its replicas here and keeps none; run the command there";
-        Some(site).filter(|site| site.terms().is_none()).ok_or_else(|| Refused::invalid("site", name, advice))
+        Some(site).filter(|site| site.policy().is_none()).ok_or_else(|| Refused::invalid("site", name, advice))
     }
 
     /// Checks the name of a site that is new, or is paired again with the same id and direction.
@@ -186,7 +186,7 @@ impl<'a> Rules<'a> {
         self.need_to_pair()?;
         check_name("name", name)?;
         let is_other =
-            |site: &&Site| (site.name == name) != (site.id == id && site.terms().is_some() == is_source);
+            |site: &&Site| (site.name == name) != (site.id == id && site.policy().is_some() == is_source);
         if let Some(other) = self.compute.sites().map(|state| &state.site).find(is_other) {
             return Err(Refused::Exists("site", other.name.clone()));
         }
@@ -201,10 +201,10 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn invite(&self, new: NewInvitation) -> Decided {
-        let NewInvitation { name, id, key, secret_hash, host, partition, terms: change } = new;
-        let before = self.check_site(&name, id, true)?.and_then(Site::terms);
+        let NewInvitation { name, id, key, secret_hash, host, partition, policy: change } = new;
+        let before = self.check_site(&name, id, true)?.and_then(Site::policy);
         self.survey_of_active_host(host)?;
-        let mut terms = before.cloned().unwrap_or_else(|| SourceTerms {
+        let mut policy = before.cloned().unwrap_or_else(|| SourcePolicy {
             host,
             partition: SYSTEM.to_owned(),
             quota_bytes: None,
@@ -212,11 +212,11 @@ impl<'a> Rules<'a> {
             invitation: None,
             networks: Vec::new(),
         });
-        terms.host = host;
-        terms.partition = partition.unwrap_or(terms.partition);
-        self.check_partition(&terms.partition)?;
-        terms.invitation = Some((secret_hash, self.now.clock.after(INVITATION_LASTS)));
-        let role = SiteRole::Source(changed_terms(terms, change)?);
+        policy.host = host;
+        policy.partition = partition.unwrap_or(policy.partition);
+        self.check_partition(&policy.partition)?;
+        policy.invitation = Some((secret_hash, self.now.clock.after(INVITATION_LASTS)));
+        let role = SiteRole::Source(changed_policy(policy, change)?);
         Ok(vec![SiteDefined { site: Site { name, id, key, pin: None, role } }.into()])
     }
 
@@ -227,19 +227,19 @@ impl<'a> Rules<'a> {
         secret_hash: [u8; 32],
         pin: [u8; 32],
     ) -> Decided {
-        let (site, terms) = self.source(name)?;
+        let (site, policy) = self.source(name)?;
         let refuse = |why: &str| {
             let detail = format!(
                 "this invitation {why}; ask for a new one with `palisade site invite {name}` at the site"
             );
             Err(Refused::Conflict("invitation_refused", detail))
         };
-        match terms.invitation {
+        match policy.invitation {
             _ if site.pin == Some(pin) => Ok(Vec::new()),
             None if site.pin.is_some() => refuse("was used already"),
             Some((hash, until)) if hash == secret_hash && until < self.now.clock => refuse("has expired"),
             Some((hash, _)) if hash == secret_hash => {
-                let role = SiteRole::Source(SourceTerms { invitation: None, ..terms.clone() });
+                let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
                 Ok(vec![SiteDefined { site: Site { pin: Some(pin), role, ..site.clone() } }.into()])
             }
             Some(_) | None => refuse("is not valid"),
@@ -261,8 +261,8 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn change_source(&self, name: &str, change: SourceChange) -> Decided {
         self.need_to_pair()?;
-        let (site, terms) = self.source(name)?;
-        Ok(with_terms(site, changed_terms(terms.clone(), change)?))
+        let (site, policy) = self.source(name)?;
+        Ok(with_policy(site, changed_policy(policy.clone(), change)?))
     }
 
     pub(in crate::decide::compute) fn map_network(
@@ -273,22 +273,22 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.rights.need(Privilege::ReplicationEdit)?;
         self.need_all_partitions()?;
-        let (site, terms) = self.source(name)?;
-        let mut terms = terms.clone();
+        let (site, policy) = self.source(name)?;
+        let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
-        terms.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
+        policy.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
         if let Some(own) = own {
             let advice = "is no network that this site's servers can use; `palisade network list` shows them";
             let own = self
-                .former_network(own, &terms.partition)
+                .former_network(own, &policy.partition)
                 .ok_or_else(|| Refused::invalid("to", own, advice))?;
-            if MAX_MAPPED_NETWORKS <= terms.networks.len() {
+            if MAX_MAPPED_NETWORKS <= policy.networks.len() {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
-            terms.networks.push((theirs.to_owned(), own.name.clone()));
-            terms.networks.sort();
+            policy.networks.push((theirs.to_owned(), own.name.clone()));
+            policy.networks.sort();
         }
-        Ok(with_terms(site, terms))
+        Ok(with_policy(site, policy))
     }
 
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
@@ -296,8 +296,8 @@ impl<'a> Rules<'a> {
         let site = self.site(name)?;
         let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
-        if let Some(terms) = site.terms().filter(|_| !points.is_empty() && !with_points) {
-            let role = SiteRole::Source(SourceTerms { invitation: None, ..terms.clone() });
+        if let Some(policy) = site.policy().filter(|_| !points.is_empty() && !with_points) {
+            let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
             return Ok(vec![SiteDefined { site: Site { pin: None, role, ..site.clone() } }.into()]);
         }
         let copies_there =
@@ -329,13 +329,13 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn changed_terms(mut terms: SourceTerms, change: SourceChange) -> Result<SourceTerms, Refused> {
-    terms.quota_bytes = change.quota_bytes.or(terms.quota_bytes).filter(|bytes| 0 < *bytes);
-    terms.keep_days = change.keep_days.unwrap_or(terms.keep_days);
-    check_range("keep_days", terms.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| terms)
+fn changed_policy(mut policy: SourcePolicy, change: SourceChange) -> Result<SourcePolicy, Refused> {
+    policy.quota_bytes = change.quota_bytes.or(policy.quota_bytes).filter(|bytes| 0 < *bytes);
+    policy.keep_days = change.keep_days.unwrap_or(policy.keep_days);
+    check_range("keep_days", policy.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| policy)
 }
 
-fn with_terms(before: &Site, terms: SourceTerms) -> Vec<log_format::event::Event> {
-    let site = Site { role: SiteRole::Source(terms), ..before.clone() };
+fn with_policy(before: &Site, policy: SourcePolicy) -> Vec<log_format::event::Event> {
+    let site = Site { role: SiteRole::Source(policy), ..before.clone() };
     Vec::from_iter((site != *before).then(|| SiteDefined { site }.into()))
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use engine_protocol::bytes_in_words;
 use log_format::event::{
     Event, Feature, Leftover, LeftoverKind, Point, PointKept, PoolRef, SitePointExpected, SitePointReceived,
-    SnapshotPurpose, SourceTerms, StoreKind, VpsSpec,
+    SnapshotPurpose, SourcePolicy, StoreKind, VpsSpec,
 };
 use log_format::ids::{JobId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -60,10 +60,10 @@ impl Compute {
 
     /// The recovery points of a source's server, the oldest first, each with the time before which
     /// the source cannot displace it.
-    pub fn held_points(&self, vps: VpsId, terms: &SourceTerms) -> Vec<(&Point, Timestamp)> {
+    pub fn held_points(&self, vps: VpsId, policy: &SourcePolicy) -> Vec<(&Point, Timestamp)> {
         let arrivals = Vec::from_iter(self.points_from_site(vps).map(|point| self.arrival_of(point).0));
-        let longer = DAY * u32::from(terms.keep_days.max(BYPASSED_DAYS));
-        let held = self.points_from_site(vps).zip(holds(&arrivals, terms.keep_days));
+        let longer = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
+        let held = self.points_from_site(vps).zip(holds(&arrivals, policy.keep_days));
         held.map(|(point, until)| {
             (point, self.bypassed_at(point).map_or(until, |at| until.max(at.after(longer))))
         })
@@ -99,7 +99,7 @@ impl Compute {
 
     /// The bytes that a source's quota has left; `None`: it has no quota.
     pub fn room_of_source(&self, site: &str) -> Option<u64> {
-        let quota = self.site(site)?.site.terms()?.quota_bytes?;
+        let quota = self.site(site)?.site.policy()?.quota_bytes?;
         Some(quota.saturating_sub(self.bytes_of_source(site)))
     }
 
@@ -161,8 +161,8 @@ impl Rules<'_> {
         copy: &FoundCopy,
         (store, keep): (StoreKind, u16),
     ) -> Decided {
-        let (_, terms) = self.source(name)?;
-        let spec = self.checked_spec_of_source(&copy.spec, &terms.partition)?;
+        let (_, policy) = self.source(name)?;
+        let spec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
         self.check_source_server(name, copy.vps, &spec.name)?;
         if self.compute.is_point_of_another(copy.point, copy.vps) || store.engine() != spec.engine {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
@@ -170,11 +170,11 @@ impl Rules<'_> {
         if self.compute.points_of(copy.vps).iter().any(|point| point.id == copy.point) {
             return Ok(Vec::new());
         }
-        let mut leftovers = self.surplus_of_source(copy.vps, terms, keep.max(1).into());
+        let mut leftovers = self.surplus_of_source(copy.vps, policy, keep.max(1).into());
         if leftovers.is_empty() {
-            self.need_room_for_point(name, terms, copy.vps)?;
+            self.need_room_for_point(name, policy, copy.vps)?;
         }
-        let place = self.pool_for_source(terms, copy.vps, store)?;
+        let place = self.pool_for_source(policy, copy.vps, store)?;
         let known = self.compute.source_server(copy.vps);
         let is_expected = known.is_some_and(|own| own.expected == Some((copy.point, place.clone())));
         leftovers.extend(known.filter(|_| !is_expected).and_then(|own| own.unfinished_point(copy.vps)));
@@ -192,29 +192,29 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    fn need_room_for_point(&self, name: &str, terms: &SourceTerms, vps: VpsId) -> Result<(), Refused> {
+    fn need_room_for_point(&self, name: &str, policy: &SourcePolicy, vps: VpsId) -> Result<(), Refused> {
         if MAX_FOUND_POINTS <= self.compute.points_of(vps).len() {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }
-        match terms.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
+        match policy.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
             Some(quota) => Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota))),
             None => Ok(()),
         }
     }
 
     /// The pool that has the server's newest point, so that only changes are sent, or else any.
-    fn pool_for_source(&self, terms: &SourceTerms, vps: VpsId, store: StoreKind) -> Result<PoolRef, Refused> {
+    fn pool_for_source(&self, policy: &SourcePolicy, vps: VpsId, store: StoreKind) -> Result<PoolRef, Refused> {
         let suits = |place: &&PoolRef| {
-            place.host == terms.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
+            place.host == policy.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
         };
         if let Some(place) = self.compute.points_from_site(vps).rev().map(|point| &point.place).find(suits) {
             return Ok(place.clone());
         }
         let pool = self
             .compute
-            .pool_of(terms.host, store)
-            .map_err(|missing| self.host_not_ready_error(terms.host, &missing))?;
-        Ok(PoolRef { host: terms.host, pool: pool.name.clone() })
+            .pool_of(policy.host, store)
+            .map_err(|missing| self.host_not_ready_error(policy.host, &missing))?;
+        Ok(PoolRef { host: policy.host, pool: pool.name.clone() })
     }
 
     /// Holds the point that a stream does not build on. To keep a point again says that.
@@ -239,11 +239,11 @@ impl Rules<'_> {
         copy: FoundCopy,
         (answers_sip, keep): (bool, u16),
     ) -> Decided {
-        let (_, terms) = self.source(name)?;
+        let (_, policy) = self.source(name)?;
         if self.compute.points_from_site(copy.vps).any(|point| point.id == copy.point) {
             return Ok(Vec::new());
         }
-        let spec: VpsSpec = self.checked_spec_of_source(&copy.spec, &terms.partition)?;
+        let spec: VpsSpec = self.checked_spec_of_source(&copy.spec, &policy.partition)?;
         self.check_source_server(name, copy.vps, &spec.name)?;
         let expected = self.compute.source_server(copy.vps).and_then(|own| own.expected.clone());
         let (_, place) = expected
@@ -251,21 +251,21 @@ impl Rules<'_> {
             .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;
         let (vps, at, bytes) = (copy.vps, self.now.clock, copy.bytes.unwrap_or(0));
         // Transfers side by side have each had all the room that was left when they began.
-        if let Some(quota) = terms.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
+        if let Some(quota) = policy.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
             return Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota)));
         }
         let received = SitePointReceived { vps, point: copy.point, at, bytes, answers_sip };
         let copy = FoundCopy { spec, taken_at: copy.taken_at.min(at), ..copy };
         let point = copy.into_point(place, SnapshotPurpose::FromSite(name.to_owned()));
-        let surplus = self.surplus_of_source(vps, terms, usize::from(keep.max(1)) - 1);
+        let surplus = self.surplus_of_source(vps, policy, usize::from(keep.max(1)) - 1);
         let kept: [Event; 2] = [PointKept { point }.into(), received.into()];
         Ok(kept.into_iter().chain(self.mark_for_removal(None, surplus)).collect())
     }
 
     /// The points of a server that the site holds no longer, apart from the `newest` ones.
-    fn surplus_of_source(&self, vps: VpsId, terms: &SourceTerms, newest: usize) -> Vec<Leftover> {
+    fn surplus_of_source(&self, vps: VpsId, policy: &SourcePolicy, newest: usize) -> Vec<Leftover> {
         let newest = newest.min(MAX_KEPT_POINTS as usize);
-        let older = self.compute.held_points(vps, terms).into_iter().rev().skip(newest);
+        let older = self.compute.held_points(vps, policy).into_iter().rev().skip(newest);
         let over =
             older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_job(point));
         over.map(|(point, _)| snapshot(point)).collect()

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use log_format::event::{
     Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
     JobStarted, Nic, Point, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
-    SourceTerms, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
+    SourcePolicy, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
 };
 use log_format::ids::{JobId, PointId, RunId, VpsId};
 
@@ -51,15 +51,15 @@ impl Compute {
     }
 
     /// The networks of a source's server for which none stands here.
-    pub fn unmapped_networks<'a>(&self, spec: &'a VpsSpec, terms: &SourceTerms) -> Vec<&'a str> {
+    pub fn unmapped_networks<'a>(&self, spec: &'a VpsSpec, policy: &SourcePolicy) -> Vec<&'a str> {
         let names = spec.addresses().map(|own| own.network.as_str());
-        let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, terms).is_none()));
+        let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
         unmapped.dedup();
         unmapped
     }
 
-    fn mapped_range(&self, theirs: &str, terms: &SourceTerms) -> Option<(&String, IpNet)> {
-        let (_, own) = terms.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
+    fn mapped_range(&self, theirs: &str, policy: &SourcePolicy) -> Option<(&String, IpNet)> {
+        let (_, own) = policy.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
         self.network(own).map(|network| (&network.name, network.range))
     }
 
@@ -98,9 +98,9 @@ impl Compute {
             Some((*id, &own.site, &self.points_from_site(*id).next_back()?.profile.nics))
         });
         told.chain(untold).flat_map(move |(id, site, nics)| {
-            let terms = self.site(site).and_then(|state| state.site.terms());
+            let policy = self.site(site).and_then(|state| state.site.policy());
             nics.iter().flat_map(|card| &card.addresses).filter_map(move |own| {
-                let (_, range) = self.mapped_range(&own.network, terms?)?;
+                let (_, range) = self.mapped_range(&own.network, policy?)?;
                 Some((id, in_range(own.address, range)?))
             })
         })
@@ -135,7 +135,7 @@ impl<'a> Rules<'a> {
         let missing =
             || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
         let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
-        let (_, terms) = self.source(site)?;
+        let (_, policy) = self.source(site)?;
         let from = self.compute.points_from_site(id).rfind(|own| point.is_none_or(|wanted| own.id == wanted));
         let from = from.ok_or_else(missing)?;
         if self.compute.vps(id).is_some() || self.has_volume_to_remove(id) {
@@ -143,7 +143,7 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("taken_over", detail));
         }
         let theirs = self.compute.spec_at_source(from);
-        let mut profile = self.spec_at_site((site, terms), id, &theirs)?;
+        let mut profile = self.spec_at_site((site, policy), id, &theirs)?;
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
             self.compute.set_apart(&mut profile, id, false);
         }
@@ -152,7 +152,7 @@ impl<'a> Rules<'a> {
         self.need_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
-        let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(terms));
+        let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(policy));
         let whereabouts = Whereabouts::AtSite;
         let mut events = vec![
             WhereaboutsSet { site: site.clone(), subject: subject.clone(), whereabouts }.into(),
@@ -168,19 +168,19 @@ impl<'a> Rules<'a> {
     /// a card its MAC address. A name that is taken gets the source's name behind it.
     fn spec_at_site(
         &self,
-        (site, terms): (&str, &SourceTerms),
+        (site, policy): (&str, &SourcePolicy),
         id: VpsId,
         theirs: &VpsSpec,
     ) -> Result<VpsSpec, Refused> {
-        if let Some(network) = self.compute.unmapped_networks(theirs, terms).first() {
+        if let Some(network) = self.compute.unmapped_networks(theirs, policy).first() {
             let detail = format!(
                 "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
             );
             return Err(Refused::Conflict("network_missing", detail));
         }
-        let mut old = VpsSpec { partition: terms.partition.clone(), ..theirs.clone() };
+        let mut old = VpsSpec { partition: policy.partition.clone(), ..theirs.clone() };
         for own in old.nics.iter_mut().flat_map(|card| &mut card.addresses) {
-            if let Some((name, range)) = self.compute.mapped_range(&own.network, terms) {
+            if let Some((name, range)) = self.compute.mapped_range(&own.network, policy) {
                 (own.network, own.address) =
                     (name.clone(), in_range(own.address, range).unwrap_or(own.address));
             }
@@ -252,14 +252,14 @@ impl<'a> Rules<'a> {
         (id, point): (VpsId, PointId),
         is_last: bool,
     ) -> Decided {
-        let (site, terms) = self.source(name)?;
+        let (site, policy) = self.source(name)?;
         let refuse = |detail: String| Err(Refused::Conflict("cannot_fail_back", detail));
         let Some(vps) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };
         let (server, job) = (&vps.profile.name, JobId::new(point.get()));
-        if vps.place.host != terms.host {
-            let host = self.host_name(terms.host);
+        if vps.place.host != policy.host {
+            let host = self.host_name(policy.host);
             return refuse(format!(
                 "{server} has moved at the site; run `palisade server move {server} --to {host}` there"
             ));

@@ -313,7 +313,7 @@ impl Compute {
 
     /// An event that adds each name of a server, also of one that can be restored.
     pub(in crate::decide::compute) fn certificate_additions(&self) -> Vec<CertificateChanged> {
-        let ids = self.servers.keys().chain(self.points.keys()).chain(self.terms.remembered.keys());
+        let ids = self.servers.keys().chain(self.points.keys()).chain(self.customer_limits.remembered.keys());
         let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted(*id)?))));
         let additions = specs.into_iter().flat_map(|(id, spec)| {
             spec.reachability().names.iter().map(move |name| {

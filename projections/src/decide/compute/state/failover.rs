@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Absence, LeaseTerms};
+use log_format::event::{Absence, LeasePolicy};
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,8 @@ impl Drain {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostLeases {
     /// What the host promises.
-    pub terms: LeaseTerms,
+    #[serde(rename = "terms")]
+    pub policy: LeasePolicy,
     /// Since when the log has these terms.
     pub since: Timestamp,
 }
@@ -43,7 +44,7 @@ pub struct HostLeases {
 impl HostLeases {
     /// The lease that the host took when Palisade stopped in order; zero if it took none.
     pub fn long_lease(&self) -> Duration {
-        match self.terms.absence {
+        match self.policy.absence {
             Some(Absence::Stopped(seconds)) => Duration::from_secs(seconds.into()),
             Some(Absence::ShutDown) | None => Duration::ZERO,
         }

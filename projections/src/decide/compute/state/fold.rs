@@ -58,7 +58,7 @@ impl Compute {
             self.follow_host(active.host, at);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
-            let had_terms = self.has(Feature::CustomerTerms);
+            let had_customer_limits = self.has(Feature::CustomerLimits);
             let had_displacing_jobs = !self.has(Feature::JobsOnlyAdd);
             let had_choices = self.has(Feature::ChosenSettings);
             let had_open_hosts = !self.has(Feature::GuardedHosts);
@@ -73,8 +73,8 @@ impl Compute {
                 let servers = self.servers.values().filter(|vps| vps.is_template_without_restart());
                 self.choices.begin(servers.map(|vps| vps.id).collect());
             }
-            self.fence_first_networks(had_terms);
-            if !had_terms && self.has(Feature::CustomerTerms) {
+            self.fence_first_networks(had_customer_limits);
+            if !had_customer_limits && self.has(Feature::CustomerLimits) {
                 Vec::from_iter(self.servers.keys().copied())
                     .into_iter()
                     .for_each(|id| self.take_limits_as_imposed(id));
@@ -147,13 +147,13 @@ impl Compute {
                 self.jobs.entry(counted.job).and_modify(|job| job.phones = Some(counted.count.clone()));
             }
             ComputeEvent::VolumeMeasured(measured) => {
-                self.terms.volumes.insert(measured.subject.id, measured.bytes);
+                self.customer_limits.volumes.insert(measured.subject.id, measured.bytes);
             }
             ComputeEvent::ServerRemembered(known) => {
-                self.terms.remembered.insert(known.vps, known.profile.clone());
+                self.customer_limits.remembered.insert(known.vps, known.profile.clone());
             }
             ComputeEvent::FaultObserved(observed) => self.apply_fault(observed, at),
-            ComputeEvent::LeaseTermsSet(set) => self.apply_lease_terms(set, at),
+            ComputeEvent::LeasePolicySet(set) => self.apply_lease_policy(set, at),
             ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
             ComputeEvent::FailoverSet(set) => {
                 self.plans.entry(set.schedule.clone()).and_modify(|plan| plan.failover = set.policy);
@@ -478,7 +478,7 @@ impl Compute {
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);
         self.usage.note_server(&profile.partition, *id, at);
-        self.terms.remembered.remove(id);
+        self.customer_limits.remembered.remove(id);
         self.servers.insert(*id, vps);
     }
 
@@ -589,7 +589,7 @@ impl Compute {
         self.remember_deleted(id);
         self.note_removed(id);
         self.keep_limits_of_deleted(id);
-        self.terms.volumes.remove(&id);
+        self.customer_limits.volumes.remove(&id);
         self.fencing.forget_server(id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);

@@ -17,7 +17,7 @@ use super::job::Job;
 use super::owners::{CustomerIdentity, Ownership};
 use super::partition_lists::PartitionLists;
 use super::servers::ServiceFacts;
-use super::terms::{Imposed, Limits};
+use super::customer_limits::{Imposed, Limits};
 use super::{Compute, Vps};
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::NewRouting;
@@ -208,7 +208,7 @@ impl Compute {
             until: *until,
             point: *point,
             is_of_two_clusters: self.taken_over_by(id).is_some() || self.source_server(id).is_some(),
-            imposed: self.terms.of_servers.get(&id).cloned(),
+            imposed: self.customer_limits.of_servers.get(&id).cloned(),
             held_since: BTreeMap::new(),
             service: None,
         };
@@ -235,7 +235,7 @@ impl Compute {
         (kept.vps.epoch, vps.epoch, vps.created_at) = (*epoch, *epoch, kept.vps.created_at);
         (vps.history.original, vps.history.restored_from) =
             (kept.vps.history.original, kept.vps.history.restored_from);
-        self.terms.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
+        self.customer_limits.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
         self.service_facts.extend(kept.service.clone().map(|facts| (id, facts)));
         // The owner sees the attacks on an address from this time on.
         for (address, held_since) in &kept.held_since {
@@ -298,7 +298,7 @@ impl Compute {
             users: event.users.clone(),
             settings: Settings {
                 quotas: self.quotas.get(name).cloned(),
-                limits: self.terms.of_partitions.get(name).cloned(),
+                limits: self.customer_limits.of_partitions.get(name).cloned(),
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
                 tolls: self.tolls.get(name).cloned(),
@@ -321,8 +321,8 @@ impl Compute {
         CustomerGrants {
             certificates: self.certificates.of_customer(partition),
             images: offered.map(|image| image.id).collect(),
-            limits_of_deleted: self.terms.of_deleted.get(partition).cloned(),
-            has_memory_share: self.terms.with_share.contains(partition),
+            limits_of_deleted: self.customer_limits.of_deleted.get(partition).cloned(),
+            has_memory_share: self.customer_limits.with_share.contains(partition),
         }
     }
 
@@ -335,9 +335,9 @@ impl Compute {
                 to.sort();
             }
         }
-        self.terms.of_deleted.extend(limits_of_deleted.map(|limits| (partition.to_owned(), limits)));
+        self.customer_limits.of_deleted.extend(limits_of_deleted.map(|limits| (partition.to_owned(), limits)));
         if !has_memory_share {
-            self.terms.with_share.remove(partition);
+            self.customer_limits.with_share.remove(partition);
         }
     }
 
@@ -397,7 +397,7 @@ impl Compute {
         }
         self.give_data(&owned, name);
         self.quotas.extend(quotas.map(|own| (name.clone(), own)));
-        self.terms.of_partitions.extend(limits.map(|own| (name.clone(), own)));
+        self.customer_limits.of_partitions.extend(limits.map(|own| (name.clone(), own)));
         let description = description.map(|own| PartitionDescribed { partition: name.clone(), ..own });
         self.descriptions.extend(description.map(|own| (name.clone(), own)));
         let call_records = call_records.map(|own| CallRecordsSet { partition: Some(name.clone()), ..own });

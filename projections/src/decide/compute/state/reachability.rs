@@ -28,7 +28,7 @@ impl Compute {
             |point: &&Point| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
         let known = self.vps(id).or_else(|| Some(&self.kept.servers.get(&id)?.vps)).map(|vps| &vps.profile);
         (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
-            .or_else(|| self.terms.remembered.get(&id))
+            .or_else(|| self.customer_limits.remembered.get(&id))
     }
 
     /// Takes forwards and names out of the settings in an event. So no copy of settings grants
@@ -68,7 +68,7 @@ impl Compute {
         change: impl FnOnce(&mut Reachability),
     ) {
         let running = self.servers.get_mut(&id).map(|vps| &mut vps.profile);
-        let Some(spec) = running.or_else(|| self.terms.remembered.get_mut(&id)) else { return };
+        let Some(spec) = running.or_else(|| self.customer_limits.remembered.get_mut(&id)) else { return };
         spec.change_reachability(change);
         let option = VpsOption::Reachability(spec.reachability().clone());
         let copies = self.points.get_mut(&id).into_iter().flatten().filter(|point| !is_of_source(point));
@@ -81,7 +81,7 @@ impl Compute {
         let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
         (copies.map(|point| &mut point.profile))
             .chain(self.kept.servers.values_mut().map(|kept| &mut kept.vps.profile))
-            .chain(self.terms.remembered.values_mut())
+            .chain(self.customer_limits.remembered.values_mut())
             .filter(|spec| !spec.reachability().is_empty())
             .for_each(|spec| spec.change_reachability(&withdraw));
     }

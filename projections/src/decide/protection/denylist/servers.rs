@@ -4,7 +4,7 @@
 use log_format::event::{BlockReason, DenylistEvent, Sanction, Scope};
 use log_format::time::Timestamp;
 
-use super::{Due, Offence, dynamic_block, next_block, port_terms, soft_block};
+use super::{Due, Offence, dynamic_block, next_block, port_block_detail, soft_block};
 use crate::decide::protection::escalation;
 use crate::decide::{Closed, Model, Pair, Verdict};
 
@@ -29,7 +29,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
     match (pair.closed, held) {
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
-            let (sanction, until) = port_terms(model, &offence, port, at);
+            let (sanction, until) = port_block_detail(model, &offence, port, at);
             dynamic_block(model, Offence { scope: Scope::AddressPort(port), ..offence }, (sanction, until, 0))
         }
         (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),

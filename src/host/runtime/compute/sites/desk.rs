@@ -63,7 +63,7 @@ struct WantedSnapshot {
 impl PairingHandler for SiteDesk {
     fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
         let is_open =
-            |site: &Site| site.pin.is_some() || site.terms().is_some_and(|terms| terms.invitation.is_some());
+            |site: &Site| site.pin.is_some() || site.policy().is_some_and(|policy| policy.invitation.is_some());
         let sealed = self.source(pairing).filter(is_open).map(|site| site.key);
         async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
     }
@@ -246,8 +246,8 @@ impl SiteDesk {
     }
 
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {
-        let (compute, terms) = (&self.engines.host.views().compute, site.terms()?);
-        let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, terms));
+        let (compute, policy) = (&self.engines.host.views().compute, site.policy()?);
+        let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, policy));
         let points = held.map(|(point, held_until)| PointAtSite {
             vps: site.other_id(point.vps),
             name: point.profile.name.clone(),
@@ -257,7 +257,7 @@ impl SiteDesk {
             has_passed: compute.restore_test_of(point).map(|check| check.problem.is_none()),
         });
         let used_bytes = compute.bytes_of_source(&site.name);
-        Some(SiteInventory { quota_bytes: terms.quota_bytes, used_bytes, points: points.collect() })
+        Some(SiteInventory { quota_bytes: policy.quota_bytes, used_bytes, points: points.collect() })
     }
 
     /// Keeps the source's lists. Returns `false` if its last ones came only a moment ago.
@@ -298,7 +298,7 @@ impl SiteDesk {
     /// Refuses a transfer at another host than the one that holds the source's copies.
     fn need_own_host(&self, site: &Site) -> Result<(), Problem> {
         let holder =
-            site.terms().map(|terms| terms.host).filter(|host| *host != self.engines.local_host_id());
+            site.policy().map(|policy| policy.host).filter(|host| *host != self.engines.local_host_id());
         holder.map_or(Ok(()), |host| {
             let detail = format!(
                 "the address leads to another host than {}, which keeps the copies",
@@ -335,7 +335,7 @@ impl SiteDesk {
             own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, place)| place);
         let place =
             kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
-        let quota = site.terms().and_then(|terms| terms.quota_bytes);
+        let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
             (room, Problem::new(ProblemCode::NoSpace, quota_in_words(&site.name, quota)))
         });

@@ -106,7 +106,7 @@ impl BackgroundTask for SiteTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let targets: Vec<(PairingId, String)> = {
             let compute = &self.engines.host.views().compute;
-            let sites = compute.sites().map(|state| &state.site).filter(|site| site.terms().is_none());
+            let sites = compute.sites().map(|state| &state.site).filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()
         };
         let visits = targets.iter().map(|(id, name)| self.visit(name, self.sent.get(id).copied()));

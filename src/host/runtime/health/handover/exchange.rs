@@ -19,7 +19,7 @@ use crate::runtime::figures::reports::FigureReports;
 use crate::runtime::figures::ring::History;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::sensing::calls::Terms;
+use crate::runtime::sensing::calls::RecordingSettings;
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The most bytes of calls, and the most histories with news, that fit into one answer.
@@ -41,8 +41,8 @@ const fn micros(at: Timestamp) -> u64 {
 }
 
 impl Stores {
-    fn terms(&self, vps: VpsId) -> Option<Terms> {
-        Terms::of(&self.host.views(), RecordedSystem::Server(vps))
+    fn settings(&self, vps: VpsId) -> Option<RecordingSettings> {
+        RecordingSettings::of(&self.host.views(), RecordedSystem::Server(vps))
     }
 
     fn is_lost(&self, host: HostId) -> bool {
@@ -62,8 +62,8 @@ impl Stores {
         let (now, mut bytes) = (self.host.clocks.now().wall, 0);
         let ask = |file_selection: &FileSelection| Asked {
             vps: file_selection.vps,
-            calls: self.terms(file_selection.vps).filter(|_| file_selection.calls).and_then(|terms| {
-                Some(self.sensors.calls.store().as_ref()?.held(&terms.folder, terms.retention, now))
+            calls: self.settings(file_selection.vps).filter(|_| file_selection.calls).and_then(|settings| {
+                Some(self.sensors.calls.store().as_ref()?.held(&settings.folder, settings.retention, now))
             }),
             figures: file_selection.figures.then(|| self.figures.store().read(file_selection.vps).gaps(now)),
         };
@@ -99,7 +99,7 @@ impl Stores {
 
     /// `None` if this host does not know the server yet, or cannot read its calls.
     fn tell_calls(&self, Asked { vps, calls, .. }: &Asked, room: &mut usize) -> Option<Told> {
-        let (this, Terms { folder, .. }) = (self.host.identity.host, self.terms(*vps)?);
+        let (this, RecordingSettings { folder, .. }) = (self.host.identity.host, self.settings(*vps)?);
         let is_own = self.host.views().compute.vps(*vps)?.place.host == this;
         let remembered = lock(&self.copies).copied(*vps);
         let store = self.sensors.calls.store();
@@ -133,7 +133,7 @@ impl Stores {
     /// Stores what a host has told.
     pub(super) fn take(&self, from: HostId, told: &Told) -> io::Result<()> {
         let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
-        let Some(terms) = self.terms(told.vps) else { return Ok(()) };
+        let Some(settings) = self.settings(told.vps) else { return Ok(()) };
         if !told.figures.is_empty() {
             self.figures.store().merge(told.vps, &told.figures, now)?;
         }
@@ -142,15 +142,15 @@ impl Stores {
             Vec::from_iter(told.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
         let Some(store) =
-            store.as_mut().filter(|_| terms.keeps_calls() && terms.folder.partition == told.partition)
+            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.partition == told.partition)
         else {
             return Ok(());
         };
         let decoded = |part: &Part<String>| {
             Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
         };
-        store.take_parts(&terms.folder, &Vec::from_iter(told.parts.iter().map_while(decoded)))?;
-        store.change_gaps(&terms.folder, |lacks| {
+        store.take_parts(&settings.folder, &Vec::from_iter(told.parts.iter().map_while(decoded)))?;
+        store.change_gaps(&settings.folder, |lacks| {
             if owner == Some(from) {
                 lacks.clone_from(&told.lacks);
             } else if owner == Some(this) && told.is_whole {
@@ -174,20 +174,20 @@ impl Stores {
         let copied = lock(&self.copies).copied(vps).filter(|copied| copied.host == former);
         let (since, open_since) = copied.map(|own| (own.until, own.open_since)).unwrap_or_default();
         let missing_calls = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
-        match (self.terms(vps).filter(Terms::keeps_calls), self.sensors.calls.store().as_mut()) {
-            (Some(terms), Some(store)) => store.change_gaps(&terms.folder, |lacks| lacks.push(missing_calls)),
+        match (self.settings(vps).filter(RecordingSettings::keeps_calls), self.sensors.calls.store().as_mut()) {
+            (Some(settings), Some(store)) => store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls)),
             _ => Ok(()),
         }
     }
 
     /// Records the calls that a server of this host had on a lost one as cut.
     pub(super) fn cut_calls(&self, vps: VpsId) -> io::Result<()> {
-        let (terms, mut store) = (self.terms(vps), self.sensors.calls.store());
-        let Some((terms, store)) = terms.zip(store.as_mut()) else { return Ok(()) };
+        let (settings, mut store) = (self.settings(vps), self.sensors.calls.store());
+        let Some((settings, store)) = settings.zip(store.as_mut()) else { return Ok(()) };
         let lost = Vec::from_iter(
-            store.gaps(&terms.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),
+            store.gaps(&settings.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),
         );
         lost.into_iter()
-            .try_for_each(|host| store.cut(&terms.folder, host, terms.retention, self.host.clocks.system()))
+            .try_for_each(|host| store.cut(&settings.folder, host, settings.retention, self.host.clocks.system()))
     }
 }

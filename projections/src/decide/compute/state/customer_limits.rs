@@ -77,7 +77,8 @@ pub(in crate::decide::compute) struct Imposed {
 
 /// Each map has at most one entry for a partition, or for a server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in crate::decide::compute) struct Terms {
+#[serde(rename = "Terms")]
+pub(in crate::decide::compute) struct CustomerLimits {
     /// The limits for all servers of a partition.
     pub(in crate::decide::compute) of_partitions: BTreeMap<String, Limits>,
     pub(in crate::decide::compute) of_servers: BTreeMap<VpsId, Imposed>,
