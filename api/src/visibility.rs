@@ -278,7 +278,7 @@ impl Viewer<'_> {
             E::SnapshotRemoved(event) => subject(&event.subject),
             E::RecoveryPointTested(event) => subject(&event.subject),
             E::VpsAdopted(event) => subject(&event.subject),
-            E::WhereaboutsSet(event) => subject(&event.subject),
+            E::ServerLocationSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),
             E::VpsImported(event) => subject(&event.subject),
             E::PointKept(kept) => partition(&kept.point.profile.partition),

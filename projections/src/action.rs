@@ -4,7 +4,7 @@ use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, JobKind, Kind, MailEvent,
-    PoolChange, SessionEnd, UserStatus, Value, Whereabouts,
+    PoolChange, SessionEnd, UserStatus, Value, ServerLocation,
 };
 
 use crate::address::shown;
@@ -193,7 +193,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::VpsAdopted => ("vps.adopt", &[("vps", "vps")]),
         Kind::SiteDefined => ("site.define", &[("site", "site")]),
         Kind::SiteRemoved => ("site.remove", &[("site", "site")]),
-        Kind::WhereaboutsSet => ("site.takeover", &[("vps", "vps"), ("site", "site")]),
+        Kind::ServerLocationSet => ("site.takeover", &[("vps", "vps"), ("site", "site")]),
         Kind::StateBackedUp | Kind::SiteJudged | Kind::SiteAllowlistSet => return None,
         Kind::SitePointExpected | Kind::SitePointReceived => return None,
         Kind::SourceServerSet | Kind::PowerAtSiteSet | Kind::VpsImported => return None,
@@ -315,7 +315,7 @@ pub(crate) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::CertificateChanged(changed) => Some(&changed.server.as_ref()?.partition),
         ComputeEvent::CallsRead(read) => Some(&read.partition),
         ComputeEvent::LimitsImposed(imposed) => Some(&imposed.partition),
-        ComputeEvent::WhereaboutsSet(set) => Some(&set.subject.partition),
+        ComputeEvent::ServerLocationSet(set) => Some(&set.subject.partition),
         ComputeEvent::PointLost(lost) => Some(&lost.subject.partition),
         ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
         ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
@@ -348,7 +348,7 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             JobKind::Tidy(_) => "dataset.tidy",
         });
     }
-    if matches!(event, ComputeEvent::WhereaboutsSet(set) if set.whereabouts != Whereabouts::AtSite) {
+    if matches!(event, ComputeEvent::ServerLocationSet(set) if set.location != ServerLocation::AtSite) {
         return Some("site.failback");
     }
     if matches!(event, ComputeEvent::DrainSet(set) if !set.is_draining) {

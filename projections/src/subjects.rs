@@ -266,7 +266,7 @@ impl<'a> Subjects<'a> {
             E::SipAnswered(event) => self.server(&event.subject),
             E::SnapshotRemoved(event) => self.server(&event.subject),
             E::RecoveryPointTested(event) => self.server(&event.subject),
-            E::WhereaboutsSet(event) => self.server(&event.subject),
+            E::ServerLocationSet(event) => self.server(&event.subject),
             E::PowerAtSiteSet(event) => self.server(&event.subject),
             E::VolumeMeasured(event) => self.server(&event.subject),
             E::ForwardSet(event) => self.server(&event.subject),

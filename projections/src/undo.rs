@@ -242,7 +242,7 @@ impl Undo {
             | Kind::SitePointExpected
             | Kind::SitePointReceived
             | Kind::SiteAllowlistSet
-            | Kind::WhereaboutsSet
+            | Kind::ServerLocationSet
             | Kind::StateRestored
             | Kind::RecordCarried
             | Kind::SourceServerSet

@@ -188,7 +188,7 @@ impl SiteAllowlistSet {
 
 /// Which of two paired clusters runs a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Whereabouts {
+pub enum ServerLocation {
     /// The site has taken the server over.
     AtSite,
     /// The server was stopped at the site, and goes back with this last snapshot.
@@ -200,23 +200,24 @@ pub enum Whereabouts {
 /// A server was taken over by a site, or goes back to its source. Each cluster writes what it
 /// knows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WhereaboutsSet {
+pub struct ServerLocationSet {
     /// The other cluster's name.
     pub site: String,
     /// The server in this cluster.
     pub subject: Subject,
     /// Where the server is now.
-    pub whereabouts: Whereabouts,
+    #[serde(rename = "whereabouts")]
+    pub location: ServerLocation,
 }
 
-impl WhereaboutsSet {
+impl ServerLocationSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
         out.string("site", &self.site);
-        match self.whereabouts {
-            Whereabouts::AtSite => out.word("is", "at_site"),
-            Whereabouts::AtSource => out.word("is", "at_source"),
-            Whereabouts::Returning(point) => {
+        match self.location {
+            ServerLocation::AtSite => out.word("is", "at_site"),
+            ServerLocation::AtSource => out.word("is", "at_source"),
+            ServerLocation::Returning(point) => {
                 out.word("is", "returning");
                 out.word("point", point);
             }

@@ -513,7 +513,7 @@ events! {
         /// A source has another allowlist.
         0x0c3a SiteAllowlistSet(SiteAllowlistSet), schema 1, Control, level 12;
         /// A server was taken over by a site, or goes back to its source.
-        0x0c3b WhereaboutsSet(WhereaboutsSet), schema 1, Audit, level 12;
+        0x0c3b ServerLocationSet(ServerLocationSet) as "WhereaboutsSet", schema 1, Audit, level 12;
         /// The cluster has the state that another one had backed up.
         0x0c3c StateRestored(StateRestored), schema 1, Audit, level 12;
         /// A partition allows or denies a network at its own systems.

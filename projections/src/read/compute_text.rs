@@ -5,7 +5,7 @@ use log_format::event::{
     Absence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
     HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
     Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, VpsChanged,
-    VpsEntered, Whereabouts,
+    VpsEntered, ServerLocation,
 };
 use log_format::ids::{HostId, JobId};
 use log_format::time::seconds_in_words;
@@ -538,11 +538,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 counted(set.networks.len() as u64, "network")
             )
         }
-        ComputeEvent::WhereaboutsSet(set) => {
-            let what = match set.whereabouts {
-                Whereabouts::AtSite => "runs at the site",
-                Whereabouts::Returning(_) => "goes back to its source",
-                Whereabouts::AtSource => "is with its source",
+        ComputeEvent::ServerLocationSet(set) => {
+            let what = match set.location {
+                ServerLocation::AtSite => "runs at the site",
+                ServerLocation::Returning(_) => "goes back to its source",
+                ServerLocation::AtSource => "is with its source",
             };
             format!("{} {what}, in the pairing with {}.", server_phrase(&set.subject), named(&set.site))
         }

@@ -460,8 +460,8 @@ fn sites() -> Vec<Event> {
     let defined = roles.map(|role| {
         SiteDefined { site: Site { name: site(), id, key: sealed(), pin: Some([0xd2; 32]), role } }.into()
     });
-    let moved = [Whereabouts::AtSite, Whereabouts::Returning(POINT), Whereabouts::AtSource]
-        .map(|whereabouts| WhereaboutsSet { site: site(), subject: subject(), whereabouts }.into());
+    let moved = [ServerLocation::AtSite, ServerLocation::Returning(POINT), ServerLocation::AtSource]
+        .map(|location| ServerLocationSet { site: site(), subject: subject(), location }.into());
     let schedule = Schedule {
         name: "geo".to_owned(),
         destination: Destination::Site(site(), 2),

@@ -261,7 +261,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::SitePointExpected
         | Kind::SitePointReceived
         | Kind::SiteAllowlistSet
-        | Kind::WhereaboutsSet
+        | Kind::ServerLocationSet
         | Kind::SourceServerSet
         | Kind::PowerAtSiteSet => Keeping::Not("a site must not take two clusters for one source"),
     }

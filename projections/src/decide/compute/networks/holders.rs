@@ -107,7 +107,7 @@ impl Compute {
                 return moved.into_iter().for_each(|id| self.follow_server(id));
             }
             // A site may have taken the address.
-            ComputeEvent::WhereaboutsSet(set) => {
+            ComputeEvent::ServerLocationSet(set) => {
                 return self.run_hooks_again(|_, holder| holder.vps == set.subject.id);
             }
             _ => return,

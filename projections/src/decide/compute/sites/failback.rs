@@ -10,7 +10,7 @@
 
 use log_format::event::{
     Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef, Privilege,
-    Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, Whereabouts, WhereaboutsSet,
+    Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, ServerLocation, ServerLocationSet,
 };
 use log_format::ids::{HostId, PointId, VpsId};
 
@@ -91,7 +91,7 @@ impl Rules<'_> {
             let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
             let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
                 let (site, subject) = (site.to_owned(), kept.vps.subject());
-                WhereaboutsSet { site, subject, whereabouts: Whereabouts::AtSite }.into()
+                ServerLocationSet { site, subject, location: ServerLocation::AtSite }.into()
             });
             events.extend(at_site.take(1));
         }
@@ -117,16 +117,16 @@ impl Rules<'_> {
         if !is_concerned || self.compute.failbacks_from(site).contains(&vps.id) {
             return Vec::new();
         }
-        let set = |whereabouts| {
-            WhereaboutsSet { site: site.to_owned(), subject: vps.subject(), whereabouts }.into()
+        let set = |location| {
+            ServerLocationSet { site: site.to_owned(), subject: vps.subject(), location }.into()
         };
         if !taken_over.contains(&vps.id) {
-            return Vec::from_iter(away.map(|_| set(Whereabouts::AtSource)));
+            return Vec::from_iter(away.map(|_| set(ServerLocation::AtSource)));
         }
         let is_news = self.compute.taken_over_by(vps.id).is_none();
         let stop =
             vps.is_on.then(|| VpsPowerSet { subject: vps.subject(), is_on: false, grace_seconds: 0 }.into());
-        is_news.then(|| set(Whereabouts::AtSite)).into_iter().chain(stop).collect()
+        is_news.then(|| set(ServerLocation::AtSite)).into_iter().chain(stop).collect()
     }
 
     fn is_sent_to(&self, site: &str, vps: &Vps) -> bool {
@@ -216,7 +216,7 @@ impl Rules<'_> {
         leftovers.extend(self.bases_displaced_by(&point));
         events.push(PointKept { point }.into());
         events.push(
-            WhereaboutsSet { site, subject: subject.clone(), whereabouts: Whereabouts::Returning(last) }
+            ServerLocationSet { site, subject: subject.clone(), location: ServerLocation::Returning(last) }
                 .into(),
         );
         if self.compute.taken_over_by(vps.id).is_none_or(|away| !away.is_off) {

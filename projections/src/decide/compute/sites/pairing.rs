@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Destination, FailoverPolicy, Point, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
-    SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, Whereabouts, WhereaboutsSet,
+    SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, ServerLocation, ServerLocationSet,
 };
 use log_format::ids::{Epoch, PairingId, PointId, VpsId};
 use log_format::time::Timestamp;
@@ -125,15 +125,15 @@ impl Compute {
         self.sites.servers.get_mut(&vps).map(change);
     }
 
-    pub(in crate::decide::compute) fn apply_whereabouts(&mut self, set: &WhereaboutsSet, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_server_location(&mut self, set: &ServerLocationSet, at: Timestamp) {
         let (id, site) = (set.subject.id, set.site.clone());
-        let returning = if let Whereabouts::Returning(point) = set.whereabouts { Some(point) } else { None };
+        let returning = if let ServerLocation::Returning(point) = set.location { Some(point) } else { None };
         if self.site(&site).is_some_and(|state| state.site.policy().is_some()) {
             let was_off = self.is_off_here(id);
             self.change_source_server(id, |own| (own.returning, own.was_off) = (returning, was_off));
         } else if self.kept_server(id).is_some() {
             self.kept.servers.entry(id).and_modify(|kept| kept.is_of_two_clusters = true);
-        } else if set.whereabouts == Whereabouts::AtSource {
+        } else if set.location == ServerLocation::AtSource {
             self.sites.away.remove(&id);
         } else {
             self.sites.away.insert(id, ServerAtSite { site, since: at, returned: returning, is_off: false });

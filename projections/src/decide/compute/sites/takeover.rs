@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use log_format::event::{
     Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
     JobStarted, Nic, Point, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
-    SourcePolicy, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, Whereabouts, WhereaboutsSet,
+    SourcePolicy, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, ServerLocation, ServerLocationSet,
 };
 use log_format::ids::{JobId, PointId, RunId, VpsId};
 
@@ -153,9 +153,9 @@ impl<'a> Rules<'a> {
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(policy));
-        let whereabouts = Whereabouts::AtSite;
+        let location = ServerLocation::AtSite;
         let mut events = vec![
-            WhereaboutsSet { site: site.clone(), subject: subject.clone(), whereabouts }.into(),
+            ServerLocationSet { site: site.clone(), subject: subject.clone(), location }.into(),
             VpsAdded { vps: id, profile, place: place.clone(), is_on: true }.into(),
         ];
         events.extend(self.start(Some(subject), place, JobKind::Restore { of: id, point: from.id })?);
@@ -281,8 +281,8 @@ impl<'a> Rules<'a> {
             None if is_last && !is_held => {
                 let (subject, grace_seconds) = (vps.subject(), vps.profile.grace_seconds);
                 let stop = VpsPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
-                let whereabouts = Whereabouts::Returning(point);
-                Ok(vec![WhereaboutsSet { site: name.to_owned(), subject, whereabouts }.into(), stop.into()])
+                let location = ServerLocation::Returning(point);
+                Ok(vec![ServerLocationSet { site: name.to_owned(), subject, location }.into(), stop.into()])
             }
             None if is_last && self.compute.state_of(vps) != VpsState::Stopped => Ok(Vec::new()),
             None => {
@@ -308,10 +308,10 @@ impl<'a> Rules<'a> {
             let taken = self.compute.taken_from(&site.name);
             taken.filter_map(|vps| Some((vps, self.compute.source_server(vps.id)?.returning?)))
         };
-        let set = |vps: &Vps, whereabouts| WhereaboutsSet {
+        let set = |vps: &Vps, location| ServerLocationSet {
             site: name.to_owned(),
             subject: vps.subject(),
-            whereabouts,
+            location,
         };
         let is_back = |(vps, last): &(&Vps, PointId)| {
             done.contains(&(vps.id, *last)) && self.compute.point(vps.id, *last, &vps.place).is_some()
@@ -320,7 +320,7 @@ impl<'a> Rules<'a> {
             let is_last = self.compute.taken_from(&site.name).count() == 1;
             let lists = self.switch_lists(name, RuleMode::Off).filter(|_| is_last);
             return Ok([
-                vec![set(vps, Whereabouts::AtSource).into()],
+                vec![set(vps, ServerLocation::AtSource).into()],
                 self.delete(vps.id, true)?,
                 Vec::from_iter(lists),
             ]
@@ -331,7 +331,7 @@ impl<'a> Rules<'a> {
             let start =
                 VpsPowerSet { subject: vps.subject(), is_on: true, grace_seconds: vps.profile.grace_seconds };
             let stays_off = self.compute.is_off_here(vps.id) || self.compute.is_stopped_for_source(vps.id);
-            [set(vps, Whereabouts::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
+            [set(vps, ServerLocation::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
         });
         Ok(started.collect())
     }

@@ -192,7 +192,7 @@ impl Compute {
             }
             ComputeEvent::SitePointExpected(expected) => self.apply_point_expected(expected, at),
             ComputeEvent::SitePointReceived(received) => self.apply_point_received(received),
-            ComputeEvent::WhereaboutsSet(set) => self.apply_whereabouts(set, at),
+            ComputeEvent::ServerLocationSet(set) => self.apply_server_location(set, at),
             ComputeEvent::SourceServerSet(set) => self.apply_source_server_set(set),
             ComputeEvent::PowerAtSiteSet(set) => {
                 self.sites.away.entry(set.subject.id).and_modify(|away| away.is_off = !set.is_on);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Alert, ComputeEvent, Condition, Feature, JobKind, JobOutcome, JobStarted, JobStepDone, OutageCause,
-    OutageEnded, Output, PhonesBack, ServerOutage, Step, Whereabouts,
+    OutageEnded, Output, PhonesBack, ServerOutage, Step, ServerLocation,
 };
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
@@ -241,7 +241,7 @@ impl Compute {
                 }
             }
             // From then on the site has the records. A server that is switched off stays so there.
-            ComputeEvent::WhereaboutsSet(set) if set.whereabouts == Whereabouts::AtSite => {
+            ComputeEvent::ServerLocationSet(set) if set.location == ServerLocation::AtSite => {
                 let is_on = |open: &ServerOutage| open.cause != OutageCause::Stopped;
                 self.outages.open.retain(|id, open| *id != set.subject.id || !is_on(&open.outage));
             }
