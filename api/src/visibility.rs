@@ -318,7 +318,7 @@ impl Viewer<'_> {
             E::RenewalRescheduled(event) => event.server.as_ref().is_some_and(subject),
             E::HookLimitFound(_) => false,
             E::EncryptionSet(_) | E::EncryptionObserved(_) => false,
-            E::CallHabitsLearned(event) => subject(&event.subject),
+            E::CallBaselineLearned(event) => subject(&event.subject),
             E::TestCallSet(event) => subject(&event.subject),
             E::TestCallMade(event) => subject(&event.subject),
             E::DiallingLearned(event) => subject(&event.subject),

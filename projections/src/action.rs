@@ -149,7 +149,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::CertificateRevoked => ("certificate.revoke", &[("serial", "certificate")]),
         Kind::BatchAdvanced => return None,
         Kind::ReachabilityLost | Kind::RenewalRescheduled | Kind::HookLimitFound => return None,
-        Kind::CallHabitsLearned | Kind::DiallingLearned => return None,
+        Kind::CallBaselineLearned | Kind::DiallingLearned => return None,
         Kind::HomeCountrySet => ("calls.set-home", &[("partition", "partition")]),
         Kind::TollsAllowed => ("vps.allow-calls", VPS),
         Kind::UpdateDefined => return None,

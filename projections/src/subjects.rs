@@ -275,7 +275,7 @@ impl<'a> Subjects<'a> {
             E::HookLimitFound(event) => self.host(event.host),
             E::EncryptionObserved(event) => self.host(event.host),
             E::EncryptionSet(_) => self,
-            E::CallHabitsLearned(event) => self.server(&event.subject),
+            E::CallBaselineLearned(event) => self.server(&event.subject),
             E::TestCallSet(event) => self.server(&event.subject),
             E::TestCallMade(event) => self.server(&event.subject).and(event.job.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),

@@ -34,7 +34,7 @@ impl Undo {
             | Kind::PartitionDescribed
             | Kind::CallRecordsSet
             | Kind::PartitionTollsSet
-            | Kind::CallHabitsLearned
+            | Kind::CallBaselineLearned
             | Kind::DiallingLearned
             | Kind::HomeCountrySet
             | Kind::TollsAllowed

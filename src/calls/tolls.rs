@@ -4,7 +4,7 @@ mod burst;
 mod dialling;
 mod diversions;
 mod ending;
-mod habits;
+mod baseline;
 #[cfg(test)]
 mod month;
 mod notes;
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::{HookedCall, TollOrders};
-use log_format::event::{CallHabits, Country, Dialling, NoteObserved, TollStop};
+use log_format::event::{CallBaseline, Country, Dialling, NoteObserved, TollStop};
 use log_format::time::Timestamp;
 use numbering::{Closed, Costly, MIN_DIGITS, Reading};
 use sensors::signalling::Hop;
@@ -23,7 +23,7 @@ use sensors::signalling::Hop;
 use self::dialling::Reader;
 pub(crate) use self::diversions::Diversions;
 use self::ending::Ending;
-use self::habits::{Charge, DAY, Excess, HOUR, Habits, MINUTE};
+use self::baseline::{Charge, DAY, Excess, HOUR, BaselineLearner, MINUTE};
 use self::notes::ReportedFraud;
 use crate::Ledger;
 use crate::leg::Leg;
@@ -59,7 +59,7 @@ pub struct TollPolicy {
     /// How it writes numbers.
     pub dialling: Dialling,
     /// Its habits.
-    pub habits: CallHabits,
+    pub baseline: CallBaseline,
     /// When a person last dismissed its alert or allowed its calls. Earlier calls do not count.
     pub dismissed_at: Timestamp,
 }
@@ -78,7 +78,7 @@ pub struct TollActions {
     /// For the log, and so for the alert and the mail.
     pub note: Option<NoteObserved>,
     /// Its habits, while the log has older ones.
-    pub habits: Option<CallHabits>,
+    pub baseline: Option<CallBaseline>,
     /// The same for how it writes numbers.
     pub dialling: Option<Dialling>,
     /// What should be closed to it, while the log says something else.
@@ -130,7 +130,7 @@ pub struct Tolls {
     reader: Reader,
     /// The plan that has read `calls`.
     version: u32,
-    habits: Habits,
+    baseline: BaselineLearner,
     calls: BTreeMap<u64, TollCall>,
     /// Those of them that have not ended.
     open: BTreeSet<u64>,
@@ -154,8 +154,8 @@ impl Tolls {
     /// Follows the open calls of the system.
     pub fn step(&mut self, ledger: &mut Ledger, policy: &TollPolicy, now: Timestamp) -> TollActions {
         let mut actions = TollActions::default();
-        if self.habits.known.at < policy.habits.at {
-            self.habits.known.clone_from(&policy.habits);
+        if self.baseline.known.at < policy.baseline.at {
+            self.baseline.known.clone_from(&policy.baseline);
         }
         self.reader.follow(policy, now);
         actions.orders.is_lifted = self.forget_seen(policy, now);
@@ -177,11 +177,11 @@ impl Tolls {
             actions.note = self.report(policy, now);
         }
         if self.reported.is_some() {
-            self.habits.distrust(now);
+            self.baseline.distrust(now);
         }
-        self.habits.learn(now);
+        self.baseline.learn(now);
         actions.stop = actions.stop.or_else(|| self.narrower_stop(policy, now));
-        actions.habits = (policy.habits.at < self.habits.known.at).then(|| self.habits.known.clone());
+        actions.baseline = (policy.baseline.at < self.baseline.known.at).then(|| self.baseline.known.clone());
         actions.dialling = (policy.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
         actions
     }
@@ -392,7 +392,7 @@ impl Tolls {
 
     fn weigh(&mut self, policy: &TollPolicy, actions: &mut TollActions, now: Timestamp) {
         let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
-        self.excess = self.habits.weigh(&charges, now).filter(|_| policy.is_judged);
+        self.excess = self.baseline.weigh(&charges, now).filter(|_| policy.is_judged);
         if self.excess.is_none() && policy.stop.is_none() {
             return;
         }
@@ -402,7 +402,7 @@ impl Tolls {
         if !policy.may_stop || !(is_confirmed || policy.is_restricted) {
             return;
         }
-        let Some(wanted) = burst::wider_stop(&calls, &self.habits, policy, now) else {
+        let Some(wanted) = burst::wider_stop(&calls, &self.baseline, policy, now) else {
             self.proposed = None;
             return;
         };

@@ -635,7 +635,7 @@ events! {
         /// A hook names the limit of its provider.
         0x0c77 HookLimitFound(HookLimitFound), schema 1, Control, level 17;
         /// A host has learned more of its server's calls to foreign and premium numbers.
-        0x0c78 CallHabitsLearned(CallHabitsLearned), schema 1, Control, level 17;
+        0x0c78 CallBaselineLearned(CallBaselineLearned) as "CallHabitsLearned", schema 1, Control, level 17;
         /// The provider has chosen what toll fraud leads to at a customer.
         0x0c79 PartitionTollsSet(PartitionTollsSet), schema 1, Audit, level 17;
         /// A batch runs a command in each of its servers.

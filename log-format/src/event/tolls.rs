@@ -214,7 +214,8 @@ pub struct UsualToll {
 
 /// What is usual for a telephone system.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct CallHabits {
+#[serde(rename = "CallHabits")]
+pub struct CallBaseline {
     /// The home that 0.3.0 has guessed. It is not used.
     pub home: Option<Country>,
     /// When the learning has begun.
@@ -227,26 +228,27 @@ pub struct CallHabits {
     pub peak: TollLoad,
 }
 
-impl CallHabits {
+impl CallBaseline {
     /// The most usual destinations.
     pub const MAX_USUAL: usize = 128;
 }
 
 /// A host has learned more of the calls of its server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CallHabitsLearned {
+pub struct CallBaselineLearned {
     /// The virtual server.
     pub subject: Subject,
     /// Its habits from now on.
-    pub habits: CallHabits,
+    #[serde(rename = "habits")]
+    pub baseline: CallBaseline,
 }
 
-impl CallHabitsLearned {
+impl CallBaselineLearned {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.list("home", self.habits.home.iter());
-        out.word("destinations", self.habits.usual.len());
-        out.word("calls_an_hour", self.habits.peak.calls);
+        out.list("home", self.baseline.home.iter());
+        out.word("destinations", self.baseline.usual.len());
+        out.word("calls_an_hour", self.baseline.peak.calls);
     }
 }
 

@@ -232,7 +232,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             if made.call.works() { "worked" } else { "failed" },
             made.call
         ),
-        ComputeEvent::CallHabitsLearned(own) => {
+        ComputeEvent::CallBaselineLearned(own) => {
             format!("The host has learned which foreign calls are usual for {}.", named(&own.subject.name))
         }
         ComputeEvent::DiallingLearned(learned) => {

@@ -11,7 +11,7 @@ use super::ids::Id;
 /// The most entries of one system. Further ones are not remembered.
 const MAX_INTERMITTENT: usize = 4_096;
 /// How long one is remembered after its last absence: longer than a holiday.
-const HABIT_LASTS: Duration = Duration::from_secs(30 * 24 * 3_600);
+const REMEMBERED_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Phones, by address of record and user agent; and the addresses of record whose phones have left.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ impl IntermittentPhones {
     }
 
     pub(super) fn sweep(&mut self, now: Timestamp) {
-        self.0.retain(|_, at| now.since(*at) < HABIT_LASTS);
+        self.0.retain(|_, at| now.since(*at) < REMEMBERED_FOR);
     }
 
     pub(super) fn merge(&mut self, former: Self) {

@@ -53,7 +53,7 @@ impl System {
     fn judge(&mut self, now: Timestamp) {
         let policy = TollPolicy { is_judged: true, may_stop: true, ..self.policy.clone() };
         let actions = self.tolls.step(&mut self.ledger, &policy, now);
-        actions.habits.into_iter().for_each(|habits| self.policy.habits = habits);
+        actions.baseline.into_iter().for_each(|habits| self.policy.baseline = habits);
         actions.dialling.into_iter().for_each(|dialling| self.policy.dialling = dialling);
     }
 }

@@ -6,29 +6,29 @@ use std::time::Duration;
 use log_format::event::{Toll, TollStop, TrunkPrefixes};
 use log_format::time::Timestamp;
 
-use super::habits::Habits;
+use super::baseline::BaselineLearner;
 use super::{TollCall, TollPolicy};
 
 /// The stop that these calls ask for; `None` if that of the log is enough. They are in their order.
 pub(super) fn wider_stop(
     calls: &[&TollCall],
-    habits: &Habits,
+    baseline: &BaselineLearner,
     policy: &TollPolicy,
     now: Timestamp,
 ) -> Option<TollStop> {
     let closed = numbering::Closed { is_home_only: false, ..policy.closed() };
-    let new = calls.iter().copied().filter(|call| habits.is_new(call.charge.toll));
+    let new = calls.iter().copied().filter(|call| baseline.is_new(call.charge.toll));
     let (stopped, passing): (Vec<_>, Vec<_>) = new.partition(|call| closed.has(call.charge.toll));
     let mut stop = policy.stop.clone().unwrap_or_default();
     let mut caught = stopped;
-    if let Some(span) = habits.excess_of_new(&Vec::from_iter(passing.iter().map(|call| call.charge)), now) {
+    if let Some(span) = baseline.excess_of_new(&Vec::from_iter(passing.iter().map(|call| call.charge)), now) {
         let burst = burst_among(&passing, span, now);
         let began = burst.iter().map(|call| call.charge.began).min()?;
         let is_of_burst = |toll: &Toll| burst.iter().any(|call| call.charge.toll == *toll);
         let answered =
             passing.iter().filter(|call| call.charge.answered.is_some()).map(|call| call.charge.toll);
         let earlier =
-            habits.called_before(began).chain(answered).chain(stop.spared.take().unwrap_or_default());
+            baseline.called_before(began).chain(answered).chain(stop.spared.take().unwrap_or_default());
         let spared =
             BTreeSet::from_iter(earlier.filter(|toll| !is_of_burst(toll) && !stop.burst.contains(toll)));
         stop.spared = Some(spared.into_iter().take(TollStop::MAX).collect());

@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use numbering::{Plan, Reading, TrunkFormat, Written};
 
 use super::TollPolicy;
-use super::habits::{DAY, HOUR};
+use super::baseline::{DAY, HOUR};
 
 /// A prefix is learned once so many different numbers were answered behind it.
 const NUMBERS_OF_A_PREFIX: usize = 3;

@@ -107,10 +107,10 @@ fn allow_if_due(system: &mut System) -> bool {
     let now = at(system.now);
     let is_due = |stop: &mut TollStop| REACTION_SECONDS <= now.since(stop.since).as_secs();
     let Some(stop) = system.policy.stop.take_if(is_due) else { return false };
-    let habits = &mut system.policy.habits;
-    habits.usual.extend(stop.burst.into_iter().map(|toll| UsualToll { toll, at: now }));
-    habits.usual.sort_by_key(|usual| usual.toll);
-    habits.at = now;
+    let baseline = &mut system.policy.baseline;
+    baseline.usual.extend(stop.burst.into_iter().map(|toll| UsualToll { toll, at: now }));
+    baseline.usual.sort_by_key(|usual| usual.toll);
+    baseline.at = now;
     system.policy.dismissed_at = now.before(Duration::from_secs(1));
     true
 }

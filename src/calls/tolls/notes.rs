@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, NoteKind, NoteObserved, Rule, Text, Toll};
 use log_format::time::Timestamp;
 
-use super::habits::{DAY, Excess, HOUR};
+use super::baseline::{DAY, Excess, HOUR};
 use super::{Origin, TollCall, TollPolicy, Tolls};
 
 /// The first and the longest pause between two notes about one fraud.
@@ -38,7 +38,7 @@ impl Tolls {
         let reported = self.reported.as_ref()?;
         let counts = |call: &&TollCall| {
             let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
-            let is_new = self.habits.is_new(call.charge.toll);
+            let is_new = self.baseline.is_new(call.charge.toll);
             self.is_to_end(call, policy) || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
         let calls = Vec::from_iter(self.calls.values().filter(counts));

@@ -78,8 +78,8 @@ impl System {
     pub(super) fn wait(&mut self, seconds: u64) -> TollActions {
         self.now += seconds;
         let actions = self.tolls.step(&mut self.ledger, &self.policy, at(self.now));
-        self.events += usize::from(actions.habits.is_some()) + usize::from(actions.dialling.is_some());
-        actions.habits.iter().for_each(|habits| self.policy.habits.clone_from(habits));
+        self.events += usize::from(actions.baseline.is_some()) + usize::from(actions.dialling.is_some());
+        actions.baseline.iter().for_each(|baseline| self.policy.baseline.clone_from(baseline));
         actions.dialling.iter().for_each(|dialling| self.policy.dialling.clone_from(dialling));
         self.policy.stop = actions.stop.clone().or(self.policy.stop.take());
         actions

@@ -25,11 +25,11 @@ pub(super) fn events() -> Vec<Event> {
     let country = Country::read("FR");
     let usual = vec![UsualToll { toll: Toll { code: 33, country, is_premium: false }, at: AT }];
     let peak = TollLoad { calls: 4, minutes: 31, at_once: 2, calls_a_day: 12, minutes_a_day: 80 };
-    let habits = CallHabits { home: Country::read("DE"), since: AT, at: AT, usual, peak };
+    let baseline = CallBaseline { home: Country::read("DE"), since: AT, at: AT, usual, peak };
     let always_call = AlwaysCalled(Vec::from_iter(country));
     let options = vec![
         VpsOption::HomeOnly(true),
-        VpsOption::HomeCountry(HomeCountry(habits.home)),
+        VpsOption::HomeCountry(HomeCountry(baseline.home)),
         VpsOption::AlwaysCall(always_call.clone()),
     ];
     let restricted = VpsSpec { options, ..plain };
@@ -48,7 +48,7 @@ pub(super) fn events() -> Vec<Event> {
         ServerRemembered { vps: subject().id, profile: remembered }.into(),
         RenewalRescheduled { server: Some(subject()), names, serial: "3f".to_owned(), renew_at: AT }.into(),
         HookLimitFound { host, hook: "switch".to_owned(), requests_an_hour: Some(50) }.into(),
-        CallHabitsLearned { subject: subject(), habits }.into(),
+        CallBaselineLearned { subject: subject(), baseline }.into(),
         PartitionTollsSet { partition: "acme".to_owned(), mode: Some(RuleMode::Enforce), always_call }.into(),
         ServerRemembered { vps: subject().id, profile: restricted }.into(),
         carried_record(),

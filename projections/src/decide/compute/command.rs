@@ -336,7 +336,7 @@ pub enum Report {
     /// The requests an hour that this hook of the reporting host names.
     HookLimit(String, Option<u32>),
     /// What the reporting host has learned of its server's calls.
-    Habits(VpsId, Box<log_format::event::CallHabits>),
+    CallBaseline(VpsId, Box<log_format::event::CallBaseline>),
     /// The calls of its server look like toll fraud.
     Fraud(VpsId),
     /// The settings that any event has set. The leader reads the log for them once.

@@ -223,7 +223,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::TestCallMade
         | Kind::DiallingLearned
         | Kind::TollsAllowed
-        | Kind::CallHabitsLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
+        | Kind::CallBaselineLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
         Kind::JobStarted
         | Kind::JobStepDone
         | Kind::JobStepFailed

@@ -90,7 +90,7 @@ fn reports() -> Vec<Report> {
         Report::Serves(VPS, service()),
         Report::Mounted(text("vault"), true),
         Report::HookLimit(text("switch"), Some(50)),
-        Report::Habits(VPS, Box::default()),
+        Report::CallBaseline(VPS, Box::default()),
         Report::Fraud(VPS),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
         Report::PublicAddresses(Vec::new(), None),

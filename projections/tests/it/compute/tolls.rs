@@ -78,7 +78,7 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     assert!(!report_stop(&mut cluster, somalia()), "a late report does not widen it again");
     cluster.grant(ComputeCommand::AllowTolls(id));
     assert!(!cluster.vps("pbx").profile.stops_tolls());
-    let usual = &cluster.state().call_habits(id).unwrap().usual;
+    let usual = &cluster.state().call_baseline(id).unwrap().usual;
     assert_eq!(Vec::from_iter(usual.iter().map(|usual| usual.toll)), somalia().burst);
     assert!(!report_stop(&mut cluster, somalia()), "nor does it undo the user's word");
 }
@@ -110,8 +110,8 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     };
     cluster.grant(choose(Some(RuleMode::Enforce)));
     assert_eq!(cluster.report(host, Report::Fraud(id)), []);
-    let habits = Box::new(CallHabits { home: Country::read("DE"), ..CallHabits::default() });
-    assert_eq!([0; 2].map(|_| cluster.report(host, Report::Habits(id, habits.clone())).len()), [1, 0]);
+    let baseline = Box::new(CallBaseline { home: Country::read("DE"), ..CallBaseline::default() });
+    assert_eq!([0; 2].map(|_| cluster.report(host, Report::CallBaseline(id, baseline.clone())).len()), [1, 0]);
     assert_eq!(cluster.report(host, Report::Fraud(id)), [], "the home that 0.3.0 has guessed is forgotten");
     learn(&mut cluster, Dialling { home: Country::read("DE"), ..Dialling::default() });
     cluster.grant(choose(None));

@@ -113,7 +113,7 @@ fn terms() -> Vec<Row> {
 
 fn protection(subject: Subject) -> Vec<Row> {
     let at = Timestamp::ZERO;
-    let habits = CallHabits { home: None, since: at, at, usual: vec![], peak: TollLoad::default() };
+    let baseline = CallBaseline { home: None, since: at, at, usual: vec![], peak: TollLoad::default() };
     let dialling = Dialling { unreadable: 3, ..Dialling::default() };
     let geo = GeoProtection { is_on: true, policy: GeoPolicy::Deny, countries: vec![] };
     let note = Text::new(b"office");
@@ -131,8 +131,8 @@ fn protection(subject: Subject) -> Vec<Row> {
         (TollsAllowed { subject: subject.clone(), tolls: vec![] }.into(), |cluster, _| {
             cluster.state().tolls_allowed_at(cluster.vps("a").id).to_string()
         }),
-        (CallHabitsLearned { subject: subject.clone(), habits }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().call_habits(cluster.vps("a").id))
+        (CallBaselineLearned { subject: subject.clone(), baseline }.into(), |cluster, _| {
+            format!("{:?}", cluster.state().call_baseline(cluster.vps("a").id))
         }),
         (
             TestCallSet { subject: subject.clone(), setting: test_calls::account("199", "600") }.into(),

@@ -49,7 +49,7 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.tolls_allowed_at(id),
                 always: compute.always_called(&vps.profile),
-                habits: compute.call_habits(id).cloned().unwrap_or_default(),
+                baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
             (policy, About::server(vps))
@@ -83,14 +83,14 @@ impl TollWork {
         news: Vec<(RecordedSystem, TollActions)>,
     ) {
         let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
-        for (system, TollActions { is_fraud, note, habits, dialling, stop, orders }) in news {
+        for (system, TollActions { is_fraud, note, baseline, dialling, stop, orders }) in news {
             if let Some(note) = note {
                 let _told_again_with_its_next_change = host
                     .inbox
                     .offer(Input::Observe(Observation { observed_at: now.wall, fact: note.into() }));
             }
             let RecordedSystem::Server(id) = system else { continue };
-            reports.extend(habits.map(|habits| Report::Habits(id, Box::new(habits))));
+            reports.extend(baseline.map(|baseline| Report::CallBaseline(id, Box::new(baseline))));
             let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
             reports.extend(dialling.map(|dialling| Report::Dialling(id, Box::new(dialling))));
             let is_due = |vps| views.compute.restriction(vps, views.settings.current()).is_some();

@@ -50,7 +50,7 @@ impl Rules<'_> {
             Report::Hook(result) => self.record_hook(result),
             Report::HookLimit(hook, limit) => self.record_hook_limit(hook, limit),
             Report::Encryption(seen) => self.record_encryption(seen),
-            Report::Habits(vps, habits) => self.record_habits(vps, *habits),
+            Report::CallBaseline(vps, baseline) => self.record_baseline(vps, *baseline),
             Report::TestCall { vps, occasion, job, call } => self.record_test_call(vps, occasion, job, call),
             Report::Fraud(vps) => self.stop_fraud(vps),
             Report::Dialling(vps, dialling) => self.record_dialling(vps, *dialling),

@@ -1,7 +1,7 @@
 //! Calls to foreign and premium numbers: what is usual for a server, and when they are stopped.
 
 use log_format::event::{
-    AlwaysCalled, CallHabits, CallHabitsLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
+    AlwaysCalled, CallBaseline, CallBaselineLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
     PartitionTollsSet, Privilege, Rule, RuleMode, TollStop, TollsAllowed, TrunkPrefixes, Trunks, UsualToll,
     VpsChanged, VpsOption, VpsSpec,
 };
@@ -81,8 +81,8 @@ impl Compute {
     }
 
     /// What its hosts have learned of a server's calls.
-    pub fn call_habits(&self, vps: VpsId) -> Option<&CallHabits> {
-        self.service_facts.get(&vps)?.habits.as_ref()
+    pub fn call_baseline(&self, vps: VpsId) -> Option<&CallBaseline> {
+        self.service_facts.get(&vps)?.baseline.as_ref()
     }
 
     /// Whether all hosts can read homes, formats and stops in the log.
@@ -141,8 +141,8 @@ impl Compute {
         Some(after)
     }
 
-    pub(in crate::decide::compute) fn apply_habits(&mut self, learned: &CallHabitsLearned) {
-        self.service_facts.entry(learned.subject.id).or_default().habits = Some(learned.habits.clone());
+    pub(in crate::decide::compute) fn apply_baseline(&mut self, learned: &CallBaselineLearned) {
+        self.service_facts.entry(learned.subject.id).or_default().baseline = Some(learned.baseline.clone());
     }
 
     pub(in crate::decide::compute) fn apply_customer_tolls(&mut self, set: &PartitionTollsSet) {
@@ -153,14 +153,14 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_tolls_allowed(&mut self, allowed: &TollsAllowed, at: Timestamp) {
         let facts = self.service_facts.entry(allowed.subject.id).or_default();
         facts.tolls_allowed_at = at;
-        let habits = facts.habits.get_or_insert_default();
-        habits.usual.retain(|usual| !allowed.tolls.contains(&usual.toll));
-        habits.usual.extend(allowed.tolls.iter().map(|toll| UsualToll { toll: *toll, at }));
-        habits.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
-        habits.usual.truncate(CallHabits::MAX_USUAL);
-        habits.usual.sort_by_key(|usual| usual.toll);
+        let baseline = facts.baseline.get_or_insert_default();
+        baseline.usual.retain(|usual| !allowed.tolls.contains(&usual.toll));
+        baseline.usual.extend(allowed.tolls.iter().map(|toll| UsualToll { toll: *toll, at }));
+        baseline.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
+        baseline.usual.truncate(CallBaseline::MAX_USUAL);
+        baseline.usual.sort_by_key(|usual| usual.toll);
         // A host takes habits over only if they are later than its own, whatever its clock says.
-        habits.at = at.max(habits.at.after(std::time::Duration::from_nanos(1)));
+        baseline.at = at.max(baseline.at.after(std::time::Duration::from_nanos(1)));
     }
 
     /// Has the hosts write the filters of these servers again, as far as they stop calls.
@@ -173,16 +173,16 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn record_habits(
+    pub(in crate::decide::compute) fn record_baseline(
         &self,
         id: VpsId,
-        habits: CallHabits,
+        baseline: CallBaseline,
     ) -> Option<Vec<Event>> {
-        let is_news = self.compute.call_habits(id).is_none_or(|known| known.at < habits.at);
+        let is_news = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
         let is_sound =
-            habits.usual.len() <= CallHabits::MAX_USUAL && habits.usual.is_sorted_by_key(|own| own.toll);
+            baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|own| own.toll);
         let vps = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
-        Some(vec![CallHabitsLearned { subject: vps.subject(), habits }.into()])
+        Some(vec![CallBaselineLearned { subject: vps.subject(), baseline }.into()])
     }
 
     pub(in crate::decide::compute) fn stop_fraud(&self, id: VpsId) -> Option<Vec<Event>> {

@@ -236,7 +236,7 @@ impl Compute {
             ComputeEvent::HookLimitFound(found) => self.apply_hook_limit(found),
             ComputeEvent::EncryptionSet(set) => self.routes.encryption = *set,
             ComputeEvent::EncryptionObserved(observed) => self.apply_encryption(observed, at),
-            ComputeEvent::CallHabitsLearned(learned) => self.apply_habits(learned),
+            ComputeEvent::CallBaselineLearned(learned) => self.apply_baseline(learned),
             ComputeEvent::TestCallSet(set) => self.apply_test_call_set(set, at),
             ComputeEvent::TestCallMade(made) => self.apply_test_call_made(made, at),
             ComputeEvent::PartitionTollsSet(set) => self.apply_customer_tolls(set),

@@ -38,8 +38,8 @@ pub(in crate::decide::compute) struct ServiceFacts {
     /// When the cluster has restarted it for its silence.
     pub(in crate::decide::compute) restarts: Vec<Timestamp>,
     /// What is usual of its calls.
-    #[serde(default)]
-    pub(in crate::decide::compute) habits: Option<log_format::event::CallHabits>,
+    #[serde(rename = "habits", default)]
+    pub(in crate::decide::compute) baseline: Option<log_format::event::CallBaseline>,
     #[serde(default)]
     pub(in crate::decide::compute) dialling: log_format::event::Dialling,
     /// When a user has last found its stopped calls legitimate.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{CallHabits, Toll, TollLoad, UsualToll};
+use log_format::event::{CallBaseline, Toll, TollLoad, UsualToll};
 use log_format::time::Timestamp;
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
@@ -54,8 +54,8 @@ pub(super) enum Excess {
 }
 
 #[derive(Default)]
-pub(super) struct Habits {
-    pub(super) known: CallHabits,
+pub(super) struct BaselineLearner {
+    pub(super) known: CallBaseline,
     /// The first and the last call to each destination, and the peak, since `known` was made.
     called: BTreeMap<Toll, (Timestamp, Timestamp)>,
     peak: Load,
@@ -63,7 +63,7 @@ pub(super) struct Habits {
     compared_at: Timestamp,
 }
 
-impl Habits {
+impl BaselineLearner {
     /// Whether a destination is costly, and not a usual one.
     pub(super) fn is_new(&self, toll: Toll) -> bool {
         !numbering::is_cheap(toll)
@@ -162,10 +162,10 @@ impl Habits {
             let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
             let mut usual = Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
             usual.sort_by_key(|own| std::cmp::Reverse(own.at));
-            usual.truncate(CallHabits::MAX_USUAL);
+            usual.truncate(CallBaseline::MAX_USUAL);
             usual.sort_by_key(|own| own.toll);
             let peak = TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day };
-            self.known = CallHabits { home: None, at: now, usual, peak, ..self.known };
+            self.known = CallBaseline { home: None, at: now, usual, peak, ..self.known };
         }
         self.called.retain(|_, (_, last)| now.since(*last) < RENEWAL);
     }
