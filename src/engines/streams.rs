@@ -11,7 +11,7 @@ mod meter;
 mod noise;
 mod rate;
 mod receiver;
-mod retreat;
+mod fallback;
 mod sender;
 mod service;
 mod source;

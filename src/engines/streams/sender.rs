@@ -16,7 +16,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
-use super::retreat;
+use super::fallback;
 use super::tcp::{self, Probe};
 use crate::client::Client;
 use crate::wire::Side;
@@ -55,13 +55,13 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     let first = match send_once(client, connect().await?, request, false, &mut report).await {
-        Err(Failure { problem, was_incremental: true }) if retreat::is_store_failure(&problem) => problem,
+        Err(Failure { problem, was_incremental: true }) if fallback::is_store_failure(&problem) => problem,
         result => return result.map_err(|failure| failure.problem),
     };
     tracing::warn!(vps = %request.fence.vps, problem = %first, "an incremental copy failed; a full one follows");
     match send_once(client, connect().await?, request, true, report).await {
-        Ok(transfer) => Ok(Transfer { fallback: Some(retreat::reason(&first)), ..transfer }),
-        Err(failure) => Err(retreat::combine_errors(&failure.problem, &first)),
+        Ok(transfer) => Ok(Transfer { fallback: Some(fallback::reason(&first)), ..transfer }),
+        Err(failure) => Err(fallback::combine_errors(&failure.problem, &first)),
     }
 }
 

@@ -7,7 +7,7 @@ use log_format::event::{Problem, ProblemCode};
 
 use super::frame::{self, Hash, MAX_BODY, Message, Plan};
 use super::service::TransferContext;
-use super::{base, retreat};
+use super::{base, fallback};
 use crate::stores::{StreamHeader, no_snapshot};
 
 pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
@@ -60,10 +60,10 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         false => part.store.rough_estimate(&header, part.context),
     };
     let estimate = estimate.or_else(|problem| {
-        if base.is_none() || !retreat::is_store_failure(&problem) {
+        if base.is_none() || !fallback::is_store_failure(&problem) {
             return Err(problem);
         }
-        (header.base, fallback) = (None, Some(retreat::reason(&problem)));
+        (header.base, fallback) = (None, Some(fallback::reason(&problem)));
         part.store.rough_estimate(&header, part.context)
     });
     let (base, estimate) =

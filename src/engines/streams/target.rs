@@ -10,7 +10,7 @@ use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 
 use super::frame::{self, Message, Plan};
-use super::retreat::{self, CANCELLED_BY_TARGET};
+use super::fallback::{self, CANCELLED_BY_TARGET};
 use super::service::TransferContext;
 use crate::files::failed;
 use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream};
@@ -122,7 +122,7 @@ fn receive_stream(
 /// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
 /// base.
 fn store_failure_error(part: &TransferContext<'_>, header: &StreamHeader, problem: Problem) -> io::Error {
-    if header.base.is_none() || part.context.check().is_err() || !retreat::is_store_failure(&problem) {
+    if header.base.is_none() || part.context.check().is_err() || !fallback::is_store_failure(&problem) {
         return io::Error::other(problem);
     }
     part.store.inbox().record_refusal(header.vps, header.snapshot.point);

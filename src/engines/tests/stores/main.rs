@@ -55,7 +55,7 @@ mod pools;
 mod quotas;
 mod rates;
 mod rbd;
-mod retreats;
+mod fallbacks;
 mod shares;
 mod subvolumes;
 mod transfers;
