@@ -274,14 +274,14 @@ impl Viewer<'_> {
             E::CallsRead(read) => partition(&read.partition),
             E::PacketsFiltered(event) => subject(&event.subject),
             E::SipAnswered(event) => subject(&event.subject),
-            E::PointLost(event) => subject(&event.subject),
+            E::RecoveryPointLost(event) => subject(&event.subject),
             E::SnapshotRemoved(event) => subject(&event.subject),
             E::RecoveryPointTested(event) => subject(&event.subject),
             E::VpsAdopted(event) => subject(&event.subject),
             E::ServerLocationSet(event) => subject(&event.subject),
             E::PowerAtSiteSet(event) => subject(&event.subject),
             E::VpsImported(event) => subject(&event.subject),
-            E::PointKept(kept) => partition(&kept.point.profile.partition),
+            E::RecoveryPointKept(kept) => partition(&kept.point.profile.partition),
             E::JobStarted(started) => {
                 started.subject.iter().all(subject)
                     && !matches!(&started.work, JobKind::AddImage { offer, .. } if !offered(offer))
@@ -366,7 +366,7 @@ impl Viewer<'_> {
             E::FailoverSet(_) | E::LeasePolicySet(_) | E::DrainSet(_) => true,
             E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::RoundClaimed(_) => true,
             E::RoutinesBegun(_) | E::RoutinesAdvanced(_) | E::SpentPointsRemoved(_) => true,
-            E::PointMeasured(_) | E::GuestSetupSealed(_) => true,
+            E::RecoveryPointMeasured(_) | E::GuestSetupSealed(_) => true,
         }
     }
 }

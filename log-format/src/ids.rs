@@ -157,7 +157,7 @@ bytes16!(
 );
 bytes16!(
     /// A snapshot's name, the same on every host that has a copy of it.
-    PointId
+    RecoveryPointId
 );
 bytes16!(
     /// The identity of an image that was added to the cluster.
@@ -166,8 +166,8 @@ bytes16!(
 
 impl ImageId {
     /// The server id and snapshot name under which a pool keeps the unpacked image.
-    pub const fn snapshot(self) -> (VpsId, PointId) {
-        (VpsId::new(self.get()), PointId::new(self.get()))
+    pub const fn snapshot(self) -> (VpsId, RecoveryPointId) {
+        (VpsId::new(self.get()), RecoveryPointId::new(self.get()))
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a host lets its engine service start while the cluster cannot decide.
 
 use log_format::event::Problem;
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, RunConfig};
@@ -13,9 +13,10 @@ pub enum Tenure {
     /// It is this host's, and no other host or site has its data.
     Sole,
     /// It is this host's, and another one may have taken it over.
-    Copied,
+    #[serde(rename = "Copied")]
+    Replicated,
     /// It is the named host's, and this one has that recovery point.
-    Standby(HostId, PointId),
+    Standby(HostId, RecoveryPointId),
 }
 
 /// A server that should run, as this host last knew it.

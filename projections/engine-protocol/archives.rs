@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{EngineKind, Mac};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -133,7 +133,7 @@ pub struct StoredServer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredCopy {
     /// The snapshot; `None`: the volume.
-    pub point: Option<PointId>,
+    pub point: Option<RecoveryPointId>,
     /// When it came into the pool, as the store knows it.
     pub made_at: Timestamp,
     /// Its description; `None`: an earlier version made it, or the file cannot be read.

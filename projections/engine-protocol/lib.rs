@@ -36,7 +36,7 @@ use log_format::event::{
     Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, HealthCheckSetting, Stop,
     StoreKind, TestCall, VpsOption,
 };
-use log_format::ids::{Epoch, HostId, ImageId, JobId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, ImageId, JobId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -101,7 +101,7 @@ pub enum Contents {
         /// The snapshot's virtual server: the same one at a takeover, another one for a clone.
         of: VpsId,
         /// The id of the snapshot to copy.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// An image that was added to the cluster. A pool that lacks it answers with `Missing`.
     Added(ImageId),
@@ -237,7 +237,7 @@ pub struct Needs {
     /// The server's settings. The engine, the pool and the bridges that they name must be usable.
     pub definition: RunConfig,
     /// The pool must hold this snapshot, and have room for a volume made from it.
-    pub point: Option<PointId>,
+    pub point: Option<RecoveryPointId>,
     /// Whether the server's memory must be available.
     pub is_memory_checked: bool,
 }
@@ -298,7 +298,7 @@ pub enum EngineRequest {
         /// The name of the pool that holds the snapshot.
         pool: String,
         /// The snapshot to measure.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Measures a server's volume as a quota counts it: a container's data, or a machine's whole
     /// disk with the files beside it. Answered by [`EngineResponse::Bytes`].
@@ -354,7 +354,7 @@ pub enum EngineRequest {
         /// The pool of volume and snapshot.
         pool: String,
         /// The snapshot.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Unpacks an image into a pool, which keeps it as the snapshot [`ImageId::snapshot`] until
     /// [`EngineRequest::DropSnapshot`]. Answered by [`EngineResponse::Bytes`] or
@@ -388,10 +388,10 @@ pub enum EngineRequest {
     /// requests. Kills the server if it runs. Its snapshots are kept.
     Wipe(Fence),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
-    Snapshot(Fence, PointId),
+    Snapshot(Fence, RecoveryPointId),
     /// Asks whether a server's volume still has the data of this snapshot. The time names a round
     /// of copies, for which the pool is flushed once. Answered by [`EngineResponse::Unchanged`].
-    IsUnchanged(Fence, PointId, Timestamp),
+    IsUnchanged(Fence, RecoveryPointId, Timestamp),
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
         /// The virtual server that the snapshot belongs to.
@@ -399,7 +399,7 @@ pub enum EngineRequest {
         /// The name of the pool that holds the snapshot.
         pool: String,
         /// The snapshot to remove.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Renews, releases and ends leases. The kernel unplugs a server when its lease ends, and the
     /// server runs on. Answered by [`EngineResponse::Leased`].
@@ -534,7 +534,7 @@ pub enum EngineResponse {
     /// The state of the host's routing.
     Routed(Box<RoutingReport>),
     /// The finished snapshots.
-    Points(Vec<PointId>),
+    Points(Vec<RecoveryPointId>),
     /// The size of a snapshot, in bytes.
     Bytes(u64),
     /// The same for an added image, or a new volume, whose image file is the export of a server.
@@ -610,7 +610,7 @@ pub struct TransferRequest {
     /// The snapshot's virtual server, and that server's epoch.
     pub fence: Fence,
     /// The snapshot to copy.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The name of the source pool, which holds the snapshot.
     pub from_pool: String,
     /// The host that receives the copy; it may be the source host itself.
@@ -619,7 +619,7 @@ pub struct TransferRequest {
     pub to_pool: String,
     /// The snapshot that both sides should have as the base of an incremental copy, according to
     /// the log. If another base is used, the result gives the reason.
-    pub expected_base: Option<PointId>,
+    pub expected_base: Option<RecoveryPointId>,
     /// The transfer's rate limit in Mbit/s, if any.
     pub limit_mbps: Option<u32>,
     /// Whether the snapshot is sent back for a rollback. The target then accepts it even if it has

@@ -10,7 +10,7 @@ use log_format::event::{
     BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, Outside, OwnRules,
     Reachability, TrunkPrefixes, VpsOption, VpsSpec,
 };
-use log_format::ids::{ClusterId, PointId, VpsId};
+use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +26,7 @@ pub struct Manifest {
     pub id: VpsId,
     /// The snapshot; `None`: the server's volume, or an export of it.
     #[serde(with = "text")]
-    pub point: Option<PointId>,
+    pub point: Option<RecoveryPointId>,
     /// When the snapshot was taken. For a volume: when the server was added.
     #[serde(with = "text")]
     pub taken_at: Timestamp,
@@ -146,7 +146,7 @@ mod text {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use super::{BackupExclusion, ClusterId, EngineKind, Mac, PointId, Timestamp, VpsId};
+    use super::{BackupExclusion, ClusterId, EngineKind, Mac, RecoveryPointId, Timestamp, VpsId};
 
     pub(super) trait AsText: Sized {
         const EXAMPLE: &str;
@@ -174,7 +174,7 @@ mod text {
 
     as_text! {
         VpsId, "32 hexadecimal digits", std::convert::identity, VpsId::parse;
-        PointId, "32 hexadecimal digits", std::convert::identity, PointId::parse;
+        RecoveryPointId, "32 hexadecimal digits", std::convert::identity, RecoveryPointId::parse;
         ClusterId, "32 hexadecimal digits", std::convert::identity, ClusterId::parse;
         Timestamp, "a time such as 2027-01-31T02:30:00Z", std::convert::identity, Timestamp::parse;
         Mac, "a MAC address such as 02:00:00:00:00:01", std::convert::identity, |text| text.parse().ok();

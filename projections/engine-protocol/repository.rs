@@ -1,7 +1,7 @@
 //! Requests about a restic repository.
 
 use log_format::event::{DataShare, Integrity, Problem};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::session::GuestPath;
@@ -39,7 +39,7 @@ pub enum RepositoryRequest {
     /// that there is to tell. No other request of the cluster uses the repository meanwhile.
     Tidy {
         /// The backups to remove; those that are gone already are no error.
-        expired: Vec<PointId>,
+        expired: Vec<RecoveryPointId>,
         /// Whether the repository is made if there is none.
         may_create: bool,
         /// What else is done, and what is left out.
@@ -52,7 +52,7 @@ pub enum RepositoryRequest {
         /// The pool that holds the snapshot.
         pool: String,
         /// The snapshot, which belongs to the manifest's server. Its id is not the backup's.
-        snapshot: PointId,
+        snapshot: RecoveryPointId,
         /// The description of the backup.
         manifest: Box<Manifest>,
         /// The rate limit in Mbit/s, if any.
@@ -66,7 +66,7 @@ pub enum RepositoryRequest {
         /// The pool of the new volume.
         pool: String,
         /// The backup.
-        point: PointId,
+        point: RecoveryPointId,
         /// As [`crate::GuestSetup::has_new_owner`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_new_owner: bool,
@@ -78,7 +78,7 @@ pub enum RepositoryRequest {
         /// The pool of that volume.
         pool: String,
         /// The backup.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Replaces a stopped server's volume by a backup, as [`crate::EngineRequest::ReplaceVolume`]
     /// does by a snapshot.
@@ -88,7 +88,7 @@ pub enum RepositoryRequest {
         /// The pool of the volume.
         pool: String,
         /// The backup.
-        point: PointId,
+        point: RecoveryPointId,
     },
 }
 
@@ -120,7 +120,7 @@ pub struct RepositoryFindings {
 #[serde(deny_unknown_fields)]
 pub enum RepositorySession {
     /// Sends a file or a folder of a backup, as [`crate::session::SessionRequest::Download`] does.
-    Download(String, GuestPath, PointId),
+    Download(String, GuestPath, RecoveryPointId),
     /// Sends the backup that the manifest names, as [`crate::ArchiveSession::Export`] does.
     Export(String, Box<Manifest>),
     /// Receives the state of the cluster, and stores it once it is whole.

@@ -10,7 +10,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{ImageId, PointId, VpsId};
+use log_format::ids::{ImageId, RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::{ArchiveSession, MigrationSession, Password, RepositoryAccess, RepositorySession};
@@ -117,7 +117,7 @@ pub enum SessionRequest {
         follows: bool,
     },
     /// Sends a file or a folder of a container: as it is now, or from this pool and snapshot.
-    Download(GuestPath, Option<(String, PointId)>),
+    Download(GuestPath, Option<(String, RecoveryPointId)>),
     /// Receives a file or a folder. Nothing changes in the container before [`Frame::End`].
     Upload(GuestPath),
     /// The same. For a container, the service then sends [`Replaced`] as JSON in one frame.

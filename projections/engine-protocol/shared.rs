@@ -1,7 +1,7 @@
 //! The requests about shared pools. See docs/internals/fencing.md.
 
 use log_format::event::{CephPool, EngineKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fence, Password};
@@ -36,7 +36,7 @@ pub struct Inheritance {
     /// `None`: the log names nothing in the image, which is removed whole.
     pub engine: Option<EngineKind>,
     /// The snapshot to take of the volume first.
-    pub keep_as: Option<PointId>,
+    pub keep_as: Option<RecoveryPointId>,
 }
 
 /// A request about a shared pool.

@@ -178,7 +178,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::JobEnded => ("task.end", TASK),
         Kind::LeftoversNoted => ("point.remove", &[("point", "point")]),
         Kind::SnapshotRemoved => ("point.remove", &[("vps", "vps"), ("point", "point")]),
-        Kind::PointLost => ("point.lose", &[("vps", "vps"), ("point", "point")]),
+        Kind::RecoveryPointLost => ("point.lose", &[("vps", "vps"), ("point", "point")]),
         Kind::DatasetDefined => ("dataset.add", &[("name", "dataset")]),
         Kind::DatasetRemoved => ("dataset.remove", &[("name", "dataset")]),
         Kind::ScheduleDefined => ("schedule.define", SCHEDULE),
@@ -203,7 +203,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::LeasePolicySet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
-        Kind::HostSurveyed | Kind::VpsObserved | Kind::PointKept | Kind::LinkJudged => return None,
+        Kind::HostSurveyed | Kind::VpsObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
         Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
         Kind::JobPlanned
         | Kind::BridgeObserved
@@ -215,7 +215,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::ServersAsked
         | Kind::NetworkClassified
         | Kind::SlotsReset => return None,
-        Kind::PointMeasured | Kind::RecoveryPointTested | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
+        Kind::RecoveryPointMeasured | Kind::RecoveryPointTested | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
             return None;
         }
         Kind::RequestNoted => ("request.run", &[]),
@@ -316,7 +316,7 @@ pub(crate) fn partition_of_vps(event: &Event) -> Option<&String> {
         ComputeEvent::CallsRead(read) => Some(&read.partition),
         ComputeEvent::LimitsImposed(imposed) => Some(&imposed.partition),
         ComputeEvent::ServerLocationSet(set) => Some(&set.subject.partition),
-        ComputeEvent::PointLost(lost) => Some(&lost.subject.partition),
+        ComputeEvent::RecoveryPointLost(lost) => Some(&lost.subject.partition),
         ComputeEvent::JobStarted(started) => Some(&started.subject.as_ref()?.partition),
         ComputeEvent::JobEnded(ended) => Some(&ended.subject.as_ref()?.partition),
         _ => None,

@@ -5,7 +5,7 @@ mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{BackupExclusion, HostFault, Point, SnapshotPurpose, VpsNetwork};
+use log_format::event::{BackupExclusion, HostFault, RecoveryPoint, SnapshotPurpose, VpsNetwork};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -29,9 +29,9 @@ pub enum GapKind {
     /// No other host can use a server's shared pool.
     PoolNotShared,
     /// No job copies a server to another host.
-    NotCopied,
+    NotReplicated,
     /// A job copies it, and no other host could start it yet.
-    NoCopy,
+    NoReplica,
     /// The cluster has fewer than three hosts that vote.
     TooFewHosts,
     /// Another host is out, so that the rest would have no majority.
@@ -41,7 +41,7 @@ pub enum GapKind {
     /// Its host gives it no lease.
     NoLease,
     /// Its recovery point is too old, or from before it got other data.
-    OldCopy,
+    OldReplica,
     /// The hosts with its recovery points lack the room.
     NoRoom,
     /// Its failover would be held because of what has just happened.
@@ -84,13 +84,13 @@ impl GapKind {
             Self::StandbyUnreached => "standby_unreached",
             Self::StandbyUnfit => "standby_unfit",
             Self::PoolNotShared => "pool_not_shared",
-            Self::NotCopied => "not_copied",
-            Self::NoCopy => "no_copy",
+            Self::NotReplicated => "not_copied",
+            Self::NoReplica => "no_copy",
             Self::TooFewHosts => "too_few_hosts",
             Self::NoMajority => "no_majority",
             Self::Manual => "manual",
             Self::NoLease => "no_lease",
-            Self::OldCopy => "old_copy",
+            Self::OldReplica => "old_copy",
             Self::NoRoom => "no_room",
             Self::Held => "held",
             Self::AddressStays => "address_stays",
@@ -310,39 +310,39 @@ pub fn gap_of_outcome(
     Some(match outcome {
         Survival::FailsOver(_) => return gap_of_address(shown, vps),
         Survival::SwitchedOff(_) => return None,
-        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unreached_standby(compute, vps).is_some() =>
         {
             GapKind::StandbyUnreached
         }
-        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unfit_standby(compute, vps).is_some() =>
         {
             GapKind::StandbyUnfit
         }
-        Survival::NoCopy | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if compute.is_shared(&vps.place) =>
         {
             GapKind::PoolNotShared
         }
-        Survival::NoCopy if is_copied() => GapKind::NoCopy,
+        Survival::NoReplica if is_copied() => GapKind::NoReplica,
         // That is how a person says that a server needs no copy of any kind.
-        Survival::NoCopy
+        Survival::NoReplica
             if vps.profile.exclusion == BackupExclusion::Always && vps.safety.copies.is_none() =>
         {
             return None;
         }
-        Survival::NoCopy if !compute.has_host_for_copies(vps) => GapKind::NoOtherHost,
-        Survival::NoCopy if vps.safety.copies.is_some() => GapKind::NoCopy,
-        Survival::NoCopy => GapKind::NotCopied,
+        Survival::NoReplica if !compute.has_host_for_copies(vps) => GapKind::NoOtherHost,
+        Survival::NoReplica if vps.safety.copies.is_some() => GapKind::NoReplica,
+        Survival::NoReplica => GapKind::NotReplicated,
         Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => GapKind::TooFewHosts,
         Survival::NeedsPerson(_, ManualReason::NoMajority) => GapKind::NoMajority,
         Survival::NeedsPerson(_, ManualReason::Manual) => GapKind::Manual,
         Survival::NeedsPerson(_, ManualReason::Held(hold)) => match hold {
             FailoverHold::NoLease => GapKind::NoLease,
             FailoverHold::ManyHosts | FailoverHold::Repeated => GapKind::Held,
-            FailoverHold::NoTarget => GapKind::NoCopy,
-            FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldCopy,
+            FailoverHold::NoTarget => GapKind::NoReplica,
+            FailoverHold::TooOld { .. } | FailoverHold::Outdated => GapKind::OldReplica,
             FailoverHold::NoRoom => GapKind::NoRoom,
             FailoverHold::AddressStays if compute.is_tied_to_host(vps) => {
                 gap_of_address(shown, vps).unwrap_or(GapKind::AddressStays)
@@ -445,12 +445,12 @@ pub fn backup_state(shown: Hosting<'_>, vps: &Vps) -> BackupState {
 
 fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
     let state = backup_state(shown, vps);
-    let is_outside = |point: &&Point| {
+    let is_outside = |point: &&RecoveryPoint| {
         let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
         repository.is_some_and(|own| own.is_outside_of(vps.place.host))
             || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
     };
-    let is_kept_up = |point: &Point| {
+    let is_kept_up = |point: &RecoveryPoint| {
         let mut plans = shown.compute.plans_of(vps).filter(|plan| plan.schedule.is_enabled);
         plans.any(|plan| plan.purpose() == point.keeper && !shown.is_late(point, plan.goal(vps, shown.now)))
     };

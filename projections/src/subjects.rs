@@ -244,10 +244,10 @@ impl<'a> Subjects<'a> {
             E::VpsAdded(event) => self.spec(event.vps, &event.profile).host(event.place.host),
             E::VpsChanged(event) => self.spec(event.vps, &event.after).spec(event.vps, &event.before),
             E::ServerRemembered(event) => self.spec(event.vps, &event.profile),
-            E::PointKept(event) => self.spec(event.point.vps, &event.point.profile),
+            E::RecoveryPointKept(event) => self.spec(event.point.vps, &event.point.profile),
             E::VpsMoved(event) => self.server(&event.subject).host(event.to.host),
             E::VpsRanAlone(event) => self.server(&event.subject).host(event.host),
-            E::PointLost(event) => self.server(&event.subject).host(event.place.host),
+            E::RecoveryPointLost(event) => self.server(&event.subject).host(event.place.host),
             E::PhonesCounted(event) => self.server(&event.subject).task(event.job),
             E::OutageEnded(event) => {
                 let outage = &event.outage;
@@ -369,7 +369,7 @@ impl<'a> Subjects<'a> {
             E::RecordCarried(_) => self,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::LinkJudged(_) | E::FailoverSet(_) => self,
             E::RepositoryDefined(_) | E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) => self,
-            E::RepositoryExamined(_) | E::StateBackedUp(_) | E::StateRestored(_) | E::PointMeasured(_) => {
+            E::RepositoryExamined(_) | E::StateBackedUp(_) | E::StateRestored(_) | E::RecoveryPointMeasured(_) => {
                 self
             }
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => self,

@@ -75,8 +75,8 @@ impl Undo {
             | Kind::UsageRecorded
             | Kind::OutageEnded
             | Kind::PhonesCounted
-            | Kind::PointKept
-            | Kind::PointMeasured
+            | Kind::RecoveryPointKept
+            | Kind::RecoveryPointMeasured
             | Kind::RecoveryPointTested
             | Kind::JobStarted
             | Kind::JobEnded
@@ -99,7 +99,7 @@ impl Undo {
             | Kind::EndpointUnnamed
             | Kind::ImageRemoved
             | Kind::SnapshotRemoved
-            | Kind::PointLost
+            | Kind::RecoveryPointLost
             | Kind::SpentPointsRemoved
             | Kind::VpsPurged
             | Kind::PartitionPurged => Self::Remains,

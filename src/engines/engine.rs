@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{Contents, GuestSetup, NicConfig, Password, RunConfig};
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Problem, Stop};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use crate::context::CallContext;
 use crate::network::netlink::Link;
@@ -124,7 +124,7 @@ pub(crate) trait VpsEngine: Send + Sync {
         &self,
         place: &InstanceDir,
         store: &dyn VolumeStore,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem>;
 

@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{NicConfig, RunConfig};
 use log_format::event::{Cpus, EngineKind, Mac, MissingPrerequisite, Problem};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
@@ -140,7 +140,7 @@ impl VpsEngine for Lxc {
         &self,
         place: &InstanceDir,
         store: &dyn VolumeStore,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let container = Container::find(place);

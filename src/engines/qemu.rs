@@ -44,7 +44,7 @@ use engine_protocol::audio::Strain;
 use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, VpsOption, VpsSpec};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use rustix::process::Pid;
 use serde_json::{Value, json};
 
@@ -124,7 +124,7 @@ impl VpsEngine for Qemu {
         &self,
         place: &InstanceDir,
         store: &dyn VolumeStore,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;

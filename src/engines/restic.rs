@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::RepositoryAccess;
 use log_format::event::Problem;
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use self::call::Call;
 use self::failure::Failure;
@@ -83,7 +83,7 @@ impl<'a> Repository<'a> {
     }
 
     /// The backup with this id.
-    pub(crate) fn find(&self, point: PointId) -> Result<Backup, Problem> {
+    pub(crate) fn find(&self, point: RecoveryPointId) -> Result<Backup, Problem> {
         self.list(&snapshots::point_tag(point))?.backups.into_iter().next().ok_or_else(|| {
             missing(format!("the repository {} has no backup {point}", quoted(&self.location.shown)))
         })

@@ -28,7 +28,7 @@ use std::io::{BufRead, Write};
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use self::shares::Quota;
@@ -118,7 +118,7 @@ pub type Guid = [u8; 16];
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Snapshot {
     /// The id under which the log knows the snapshot.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The identity of the snapshot's contents, which is equal on all copies.
     pub guid: Guid,
 }
@@ -152,7 +152,7 @@ pub trait VolumeStore: Send + Sync {
     fn servers(&self) -> Result<BTreeSet<VpsId>, Problem>;
 
     /// When a snapshot was taken in this pool, or arrived in it.
-    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem>;
+    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem>;
 
     /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
@@ -182,7 +182,7 @@ pub trait VolumeStore: Send + Sync {
     fn draft(
         &self,
         vps: VpsId,
-        from: Option<(VpsId, PointId)>,
+        from: Option<(VpsId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem>;
 
@@ -193,7 +193,7 @@ pub trait VolumeStore: Send + Sync {
     fn draft_from_image(
         &self,
         vps: VpsId,
-        image: (VpsId, PointId),
+        image: (VpsId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         self.draft(vps, Some(image), context)
@@ -216,7 +216,7 @@ pub trait VolumeStore: Send + Sync {
     fn snapshot(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem>;
@@ -225,7 +225,7 @@ pub trait VolumeStore: Send + Sync {
     fn snapshot_paused(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -234,16 +234,16 @@ pub trait VolumeStore: Send + Sync {
 
     /// Whether a volume still has the data of one of its snapshots; `false` if the store cannot
     /// tell. Writes since the first question of the same `round` may be missed.
-    fn is_unchanged(&self, _vps: VpsId, _point: PointId, _round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(&self, _vps: VpsId, _point: RecoveryPointId, _round: Timestamp) -> Result<bool, Problem> {
         Ok(false)
     }
 
     /// Calls `read` with a snapshot's files, without copying them. Other calls for the same server
     /// may wait meanwhile, so `read` must be quick.
-    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem>;
+    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem>;
 
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
-    fn drop_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    fn drop_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         self.inbox().close(vps, point)?;
         self.remove_snapshot(vps, point).inspect(|()| manifests::remove(&self.home(), vps, Some(point)))
     }
@@ -255,7 +255,7 @@ pub trait VolumeStore: Send + Sync {
     fn snapshots(&self, vps: VpsId) -> Result<Vec<Snapshot>, Problem>;
 
     /// The snapshots that can be the base of an incremental stream of `point`, the best first.
-    fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
+    fn bases(&self, vps: VpsId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
         let all = self.snapshots(vps)?;
         let older = all.iter().take_while(|other| other.point != point).count();
         Ok(all.iter().take(older).rev().chain(all.iter().skip(older + 1)).copied().collect())
@@ -271,7 +271,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Why a snapshot had to read all data of its volume, and not only the changes.
-    fn remark(&self, _vps: VpsId, _point: PointId) -> Option<String> {
+    fn remark(&self, _vps: VpsId, _point: RecoveryPointId) -> Option<String> {
         None
     }
 
@@ -288,7 +288,7 @@ pub trait VolumeStore: Send + Sync {
     ) -> Result<(), Problem>;
 
     /// Deletes a snapshot's data: the store-specific part of [`Self::drop_snapshot`].
-    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem>;
+    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem>;
 
     /// Removes what killed transfers left, and snapshots whose removal had to wait.
     fn sweep(&self) -> Result<(), Problem>;

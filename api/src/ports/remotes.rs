@@ -3,7 +3,7 @@
 use engine_protocol::{StoredServer, RepositoryAccess};
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
-use log_format::ids::{ClusterId, HostId, PairingId, PointId, VpsId};
+use log_format::ids::{ClusterId, HostId, PairingId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::Pairing;
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ pub struct PointAtSite {
     /// The server's name when the point was taken.
     pub name: String,
     /// The recovery point.
-    pub id: PointId,
+    pub id: RecoveryPointId,
     /// When it was taken.
     pub taken_at: Timestamp,
     /// Before this time no newer point displaces it.

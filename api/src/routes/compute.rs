@@ -54,7 +54,7 @@ use api_types::compute::VpsTaskStarted;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::ids::{HostId, JobId, LogIndex, PointId, VpsId};
+use log_format::ids::{HostId, JobId, LogIndex, RecoveryPointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, HostState, Job, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
 
@@ -113,14 +113,14 @@ fn find_by_prefix<T: Ord + ToString>(
     Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
 }
 
-fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<PointId, ApiError> {
+fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<RecoveryPointId, ApiError> {
     let own = views.compute.points().filter(|point| rights.reaches(&point.profile.partition));
     find_by_prefix("recovery point", own.map(|point| point.id), typed)
 }
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
 /// first digits of its id.
-fn find_point_of(views: &ReadModels, vps: VpsId, typed: &str) -> Result<PointId, ApiError> {
+fn find_point_of(views: &ReadModels, vps: VpsId, typed: &str) -> Result<RecoveryPointId, ApiError> {
     let by_id =
         || find_by_prefix("snapshot", views.compute.points_of(vps).iter().map(|point| point.id), typed);
     views.compute.labelled(vps, typed).map_or_else(by_id, |point| Ok(point.id))

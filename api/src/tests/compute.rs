@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -137,7 +137,7 @@ pub(super) fn work(host: &Host) {
 
 pub(super) fn output_of(step: Step) -> Output {
     if matches!(step, Step::Send | Step::SecondSend | Step::LastSend | Step::SendToSite) {
-        let base = (step != Step::Send).then_some(PointId::new([1; 16]));
+        let base = (step != Step::Send).then_some(RecoveryPointId::new([1; 16]));
         Output::Sent(Transfer { base, fallback: None, resumed_from: 0, rate: SLOW })
     } else if step == Step::Unpack {
         Output::Unpacked(1 << 20)

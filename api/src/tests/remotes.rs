@@ -8,7 +8,7 @@ use http::{Method, StatusCode};
 use log_format::event::{
     EngineKind, LEVEL, LevelRaised, Limiter, PoolRef, Problem, ProblemCode, Rate, Sealed, Step,
 };
-use log_format::ids::{ClusterId, Epoch, HostId, PairingId, PointId, SecretId, VpsId};
+use log_format::ids::{ClusterId, Epoch, HostId, PairingId, RecoveryPointId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, Pairing, Report};
 use projections::plan::manifests::Manifests;
@@ -63,7 +63,7 @@ impl Remotes for Figures {
     }
 
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
-        let (id, name, at) = (PointId::new([4; 16]), "\u{1b}[2Jpbx".to_owned(), Timestamp::ZERO);
+        let (id, name, at) = (RecoveryPointId::new([4; 16]), "\u{1b}[2Jpbx".to_owned(), Timestamp::ZERO);
         let points =
             vec![PointAtSite { vps: HELD, name, id, taken_at: at, held_until: at, has_passed: None }];
         answer(
@@ -101,7 +101,7 @@ impl Remotes for Figures {
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
         let copy = |point| StoredCopy { point, made_at: Timestamp::ZERO, manifest: None };
         let (copies, host_name) =
-            ([Some(PointId::new([6; 16])), None].map(copy).into(), Some("Old.example.com\n".to_owned()));
+            ([Some(RecoveryPointId::new([6; 16])), None].map(copy).into(), Some("Old.example.com\n".to_owned()));
         let held = StoredServer { vps: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
         answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
     }

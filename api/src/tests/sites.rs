@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use http::StatusCode;
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{HostId, PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, FoundCopy, RemoteReport};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport};
 use serde_json::{Value, json};
 
 use super::compute::work;
@@ -30,8 +30,8 @@ async fn site() -> Host {
     assert_eq!(host.local().get(SOURCE).await.ok()["state"], "invited");
     report(&host, RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
     let spec = host.world.views().compute.named("pbx1").unwrap().profile.clone();
-    let (vps, point, taken_at) = (VpsId::new([0xcd; 16]), PointId::new([0xef; 16]), host.world.now());
-    let copy = Box::new(FoundCopy { vps, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
+    let (vps, point, taken_at) = (VpsId::new([0xcd; 16]), RecoveryPointId::new([0xef; 16]), host.world.now());
+    let copy = Box::new(FoundRecoveryPoint { vps, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
     report(
         &host,
         RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },

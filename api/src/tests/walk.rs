@@ -21,8 +21,8 @@ use std::time::Duration;
 use engine_protocol::{Arrival, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
-use log_format::ids::{PointId, VpsId};
-use projections::decide::{CommandBody, ComputeCommand, FoundCopy, RemoteReport, Report, totp_step};
+use log_format::ids::{RecoveryPointId, VpsId};
+use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step};
 use serde_json::{Map, Value, json};
 
 use super::failover::{A, B, Site};
@@ -233,9 +233,9 @@ impl Scene {
         let world = &self.site.host.world;
         self.learn(RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
         let spec = world.views().compute.named("bare").unwrap().profile.clone();
-        let copy = Box::new(FoundCopy {
+        let copy = Box::new(FoundRecoveryPoint {
             vps: VpsId::new([0xcd; 16]),
-            point: PointId::new([0xef; 16]),
+            point: RecoveryPointId::new([0xef; 16]),
             taken_at: world.now(),
             label: None,
             spec,

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Profile, Subject};
-use crate::ids::{Epoch, PointId, UserId};
+use crate::ids::{Epoch, RecoveryPointId, UserId};
 use crate::time::Timestamp;
 
 /// The deletion of a server, which ends in the same entry, can be undone.
@@ -13,7 +13,7 @@ pub struct VpsKept {
     /// The server.
     pub subject: Subject,
     /// The snapshot with its newest data.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// When that is erased at the latest.
     pub until: Timestamp,
 }

@@ -32,7 +32,7 @@ impl Kind {
                 | Self::SpentPointsRemoved
                 | Self::CapacityMeasured
                 | Self::VolumeMeasured
-                | Self::PointMeasured
+                | Self::RecoveryPointMeasured
                 | Self::LeftoverRemoved
                 | Self::SessionsUsed
         )

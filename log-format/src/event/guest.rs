@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Sealed, Subject};
-use crate::ids::{JobId, PointId};
+use crate::ids::{JobId, RecoveryPointId};
 
 /// What a user does inside a virtual server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub enum GuestAccess {
         /// The path inside the guest.
         path: String,
         /// The snapshot, recovery point or backup that is read; `None`: the server as it is now.
-        point: Option<PointId>,
+        point: Option<RecoveryPointId>,
     },
     /// Copies a file or a folder into the guest.
     Upload {
@@ -37,7 +37,7 @@ pub enum GuestAccess {
         path: String,
     },
     /// Takes the whole server out as an archive: as it is now, or this snapshot of it.
-    Export(Option<PointId>),
+    Export(Option<RecoveryPointId>),
     /// Types at the serial console of a virtual machine.
     Console,
     /// Sees the screen of a virtual machine, and types there.

@@ -8,7 +8,7 @@ use super::{
     Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop,
     StoreKind, Subject, Transfer,
 };
-use crate::ids::{BatchId, Epoch, ImageId, JobId, PointId, RunId, VpsId};
+use crate::ids::{BatchId, Epoch, ImageId, JobId, RecoveryPointId, RunId, VpsId};
 
 /// What a new virtual server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,7 +50,7 @@ pub enum JobKind {
         /// The server from which the recovery point was taken.
         of: VpsId,
         /// The recovery point or backup.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Stop a virtual server and remove it.
     Delete,
@@ -75,7 +75,7 @@ pub enum JobKind {
         /// The host and pool in which the server continues.
         to: PoolRef,
         /// The recovery point or backup; all zeros: the server's own volume, in a shared pool.
-        point: PointId,
+        point: RecoveryPointId,
         /// Whether the job proceeds without waiting for the former host to stop the server.
         is_forced: bool,
         /// The administrator's reason for the takeover.
@@ -85,7 +85,7 @@ pub enum JobKind {
     #[serde(rename = "Drill")]
     RestoreTest {
         /// The recovery point or backup.
-        point: PointId,
+        point: RecoveryPointId,
     },
     /// Unpack an image into a pool, and add it to the cluster. The image gets the job's id.
     AddImage {
@@ -105,7 +105,7 @@ pub enum JobKind {
     /// data.
     Rollback {
         /// The snapshot, recovery point or backup.
-        point: PointId,
+        point: RecoveryPointId,
         /// The pool that holds the point. If that is not the server's, the point is sent first.
         from: PoolRef,
         /// The label of the snapshot that keeps the replaced data.
@@ -548,21 +548,21 @@ pub enum LeftoverKind {
     Volume(Epoch),
     /// The former host's volume after a takeover, with its epoch. It may hold newer data, so it is
     /// saved as the given snapshot before removal.
-    Diverged(Epoch, PointId),
+    Diverged(Epoch, RecoveryPointId),
     /// A snapshot.
-    Snapshot(PointId),
+    Snapshot(RecoveryPointId),
     /// The host's connection to the server's image in a shared pool. The data stays.
     Attachment(Epoch),
     /// The volume that a move of this epoch has left in another pool of the server's own host.
     SecondVolume(Epoch),
     /// An image in a shared pool whose host was removed, unless it is claimed in a later epoch. Its
     /// volume is removed, after this snapshot of it if there is one. Its snapshots stay.
-    Image(Epoch, Option<PointId>),
+    Image(Epoch, Option<RecoveryPointId>),
 }
 
 impl LeftoverKind {
     /// The snapshot in which the volume's data is kept for a person.
-    pub const fn kept_as(self) -> Option<PointId> {
+    pub const fn kept_as(self) -> Option<RecoveryPointId> {
         match self {
             Self::Diverged(_, point) => Some(point),
             Self::Image(_, point) => point,

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::named::named;
 use super::{
-    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, HomeCountry, InboundPorts,
+    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, HomeCountry, InboundPorts,
     OtherServers, OwnFailover, Reachability, HealthCheckSetting, Swap, TollStop, TrunkPrefixes, Trunks, VpsSpec,
 };
 use crate::ids::{Level, VpsId};
@@ -92,11 +92,11 @@ vps_options! {
     /// Whether the server may begin SIP with others than its own phones.
     Trunks(Trunks) = trunks, level 16;
     /// How often the server is copied to another host.
-    CopyEvery(CopyEvery) = copy_every, level 16;
+    CopyEvery(ReplicationInterval) = copy_every, level 16;
     /// Whether the server fails over.
     Failover(OwnFailover) = failover, level 16;
     /// Where the server is backed up.
-    Backup(BackupTo) = backup, level 16;
+    Backup(BackupTarget) = backup, level 16;
     /// The servers with which it shares no host.
     ApartFrom(OtherServers) = apart_from, level 16;
     /// The servers with which it shares a host.
@@ -188,7 +188,7 @@ impl VpsSpec {
     }
 
     /// How often the server is copied to another host.
-    pub fn copy_every(&self) -> CopyEvery {
+    pub fn copy_every(&self) -> ReplicationInterval {
         VpsOption::copy_every(&self.options).copied().unwrap_or_default()
     }
 
@@ -198,8 +198,8 @@ impl VpsSpec {
     }
 
     /// Where the server is backed up.
-    pub fn backup(&self) -> &BackupTo {
-        VpsOption::backup(&self.options).unwrap_or(&BackupTo::Default)
+    pub fn backup(&self) -> &BackupTarget {
+        VpsOption::backup(&self.options).unwrap_or(&BackupTarget::Default)
     }
 
     /// The servers that it names as those to stay apart from.

@@ -3,17 +3,17 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, PoolRef, Problem, SnapshotPurpose, Subject};
-use crate::ids::{HostId, PointId};
+use crate::ids::{HostId, RecoveryPointId};
 use crate::time::Timestamp;
 
 /// A snapshot that the log lists is missing from its pool. It is dropped from the list; no host
 /// deletes anything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PointLost {
+pub struct RecoveryPointLost {
     /// The virtual server from which the snapshot was taken.
     pub subject: Subject,
     /// The snapshot.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The host and pool that held the snapshot.
     pub place: PoolRef,
     /// Why the snapshot was kept.
@@ -22,7 +22,7 @@ pub struct PointLost {
     pub taken_at: Timestamp,
 }
 
-impl PointLost {
+impl RecoveryPointLost {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { subject, point, place, keeper, taken_at } = self;
         subject.list_fields(out);
@@ -35,14 +35,14 @@ impl PointLost {
 
 /// A host has measured the size of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PointMeasured {
+pub struct RecoveryPointMeasured {
     /// The snapshot.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The snapshot's size in bytes, including data that it shares with other snapshots.
     pub bytes: u64,
 }
 
-impl PointMeasured {
+impl RecoveryPointMeasured {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("point", self.point);
         out.word("bytes", self.bytes);
@@ -55,7 +55,7 @@ pub struct RecoveryPointTested {
     /// The virtual server from which the snapshot was taken.
     pub subject: Subject,
     /// The snapshot.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The host that holds the snapshot.
     pub host: HostId,
     /// Why the snapshot is kept.
@@ -82,7 +82,7 @@ pub struct SnapshotRemoved {
     /// The virtual server.
     pub subject: Subject,
     /// The snapshot.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The snapshot's label.
     pub label: String,
 }

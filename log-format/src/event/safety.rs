@@ -10,7 +10,8 @@ use crate::ids::VpsId;
 
 /// How often a server is copied to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub enum CopyEvery {
+#[serde(rename = "CopyEvery")]
+pub enum ReplicationInterval {
     /// As the cluster's defaults say.
     #[default]
     Default,
@@ -20,7 +21,7 @@ pub enum CopyEvery {
     Minutes(u16),
 }
 
-impl CopyEvery {
+impl ReplicationInterval {
     /// Reads `default`, `off`, or a time such as `5m` or `1h`.
     pub fn parse(text: &str) -> Option<Self> {
         let times = |unit, minutes: u16| text.strip_suffix(unit)?.parse::<u16>().ok()?.checked_mul(minutes);
@@ -32,7 +33,7 @@ impl CopyEvery {
     }
 }
 
-impl Display for CopyEvery {
+impl Display for ReplicationInterval {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Default => out.write_str("default"),
@@ -79,7 +80,8 @@ impl Display for OwnFailover {
 
 /// Where a server is backed up every day.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub enum BackupTo {
+#[serde(rename = "BackupTo")]
+pub enum BackupTarget {
     /// As the cluster's defaults say. In the defaults themselves: not chosen yet.
     #[default]
     Default,
@@ -89,7 +91,7 @@ pub enum BackupTo {
     Dataset(String),
 }
 
-impl BackupTo {
+impl BackupTarget {
     /// Reads `default`, `off`, or the name of a dataset.
     pub fn parse(text: &str) -> Self {
         match text {
@@ -105,7 +107,7 @@ impl BackupTo {
     }
 }
 
-impl Display for BackupTo {
+impl Display for BackupTarget {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
             Self::Default => "default",
@@ -138,7 +140,7 @@ pub struct Defaults {
     /// Who takes a server over when its host is down.
     pub failover: FailoverMode,
     /// Where servers are backed up every day.
-    pub backup: BackupTo,
+    pub backup: BackupTarget,
     /// The minutes between two test boots of a server's backups; `None`: there are none, and no
     /// repository is checked.
     #[serde(rename = "proof_minutes")]
@@ -152,18 +154,18 @@ impl Defaults {
     pub const SAFE: Self = Self {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
-        backup: BackupTo::Default,
+        backup: BackupTarget::Default,
         restore_test_minutes: Some(30 * 1_440),
     };
 
     /// How often backups are proven.
-    pub fn restore_test_every(&self) -> CopyEvery {
-        self.restore_test_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
+    pub fn restore_test_every(&self) -> ReplicationInterval {
+        self.restore_test_minutes.map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
     }
 
     /// How often servers are copied.
-    pub fn copy_every(&self) -> CopyEvery {
-        self.copy_minutes.map_or(CopyEvery::Off, CopyEvery::Minutes)
+    pub fn copy_every(&self) -> ReplicationInterval {
+        self.copy_minutes.map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
     }
 }
 

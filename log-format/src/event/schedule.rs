@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, PoolRef, Rate, VpsSpec};
-use crate::ids::{HostId, PointId, RunId, VpsId};
+use crate::ids::{HostId, RecoveryPointId, RunId, VpsId};
 use crate::time::Timestamp;
 
 /// Why a snapshot is kept.
@@ -45,11 +45,12 @@ impl SnapshotPurpose {
 
 /// A snapshot of a virtual server in one pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Point {
+#[serde(rename = "Point")]
+pub struct RecoveryPoint {
     /// The virtual server.
     pub vps: VpsId,
     /// The snapshot.
-    pub id: PointId,
+    pub id: RecoveryPointId,
     /// The host and pool that hold the snapshot.
     pub place: PoolRef,
     /// Why the snapshot is kept.
@@ -62,14 +63,14 @@ pub struct Point {
 
 /// A snapshot is complete in a pool, and is kept there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PointKept {
+pub struct RecoveryPointKept {
     /// The snapshot.
-    pub point: Point,
+    pub point: RecoveryPoint,
 }
 
-impl PointKept {
+impl RecoveryPointKept {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Point { vps, id, place, keeper, taken_at, profile } = &self.point;
+        let RecoveryPoint { vps, id, place, keeper, taken_at, profile } = &self.point;
         out.string("vps", &profile.name);
         out.word("id", vps);
         out.word("point", id);

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Fields, Nic, PoolRef, Problem, Sealed, Subject, Trunks};
-use crate::ids::{HostId, PairingId, PointId, VpsId};
+use crate::ids::{HostId, PairingId, RecoveryPointId, VpsId};
 use crate::time::Timestamp;
 
 /// Another cluster with which this one is paired.
@@ -128,7 +128,7 @@ pub struct SitePointExpected {
     /// The server, by its id in this cluster.
     pub vps: VpsId,
     /// The recovery point.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The pool that receives it.
     pub place: PoolRef,
 }
@@ -148,7 +148,7 @@ pub struct SitePointReceived {
     /// The server, by its id in this cluster.
     pub vps: VpsId,
     /// The recovery point.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// When it arrived, by this cluster's clock.
     pub at: Timestamp,
     /// The length of its stream.
@@ -192,7 +192,7 @@ pub enum ServerLocation {
     /// The site has taken the server over.
     AtSite,
     /// The server was stopped at the site, and goes back with this last snapshot.
-    Returning(PointId),
+    Returning(RecoveryPointId),
     /// The source runs the server, and the site has only its recovery points.
     AtSource,
 }

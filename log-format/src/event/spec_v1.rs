@@ -8,10 +8,10 @@ use std::net::IpAddr;
 use serde::Deserialize;
 
 use super::{
-    BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, Point, PointKept, PoolRef, SnapshotPurpose,
+    BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, RecoveryPoint, RecoveryPointKept, PoolRef, SnapshotPurpose,
     VpsAdded, VpsChanged, VpsSpec,
 };
-use crate::ids::{PointId, VpsId};
+use crate::ids::{RecoveryPointId, VpsId};
 use crate::time::Timestamp;
 
 #[derive(Deserialize)]
@@ -52,9 +52,9 @@ pub(crate) struct VpsChanged1 {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct PointKept1 {
+pub(crate) struct RecoveryPointKept1 {
     vps: VpsId,
-    id: PointId,
+    id: RecoveryPointId,
     place: PoolRef,
     keeper: SnapshotPurpose,
     taken_at: Timestamp,
@@ -109,8 +109,8 @@ impl From<VpsChanged1> for VpsChanged {
     }
 }
 
-impl From<PointKept1> for PointKept {
-    fn from(PointKept1 { vps, id, place, keeper, taken_at, profile }: PointKept1) -> Self {
-        Self { point: Point { vps, id, place, keeper, taken_at, profile: profile.into() } }
+impl From<RecoveryPointKept1> for RecoveryPointKept {
+    fn from(RecoveryPointKept1 { vps, id, place, keeper, taken_at, profile }: RecoveryPointKept1) -> Self {
+        Self { point: RecoveryPoint { vps, id, place, keeper, taken_at, profile: profile.into() } }
     }
 }

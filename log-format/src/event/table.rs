@@ -429,7 +429,7 @@ events! {
         /// A host has removed one of them.
         0x0c10 LeftoverRemoved(LeftoverRemoved), schema 1, Control, level 4;
         /// A pool holds a recovery point, a backup or a base.
-        0x0c11 PointKept(PointKept), schema 2, Control, level 7;
+        0x0c11 RecoveryPointKept(RecoveryPointKept) as "PointKept", schema 2, Control, level 7;
         /// A dataset for backups was added or changed.
         0x0c12 DatasetDefined(DatasetDefined), schema 1, Audit, level 4;
         /// A dataset was removed.
@@ -449,9 +449,9 @@ events! {
         /// A network is the cluster's own, or the administrator's.
         0x0c1a NetworkClassified(NetworkClassified), schema 1, Control, level 5;
         /// A pool lacks a snapshot that the log named.
-        0x0c1b PointLost(PointLost), schema 1, Audit, level 5;
+        0x0c1b RecoveryPointLost(RecoveryPointLost) as "PointLost", schema 1, Audit, level 5;
         /// A host has counted the data of a snapshot.
-        0x0c1c PointMeasured(PointMeasured), schema 1, Control, level 5;
+        0x0c1c RecoveryPointMeasured(RecoveryPointMeasured) as "PointMeasured", schema 1, Control, level 5;
         /// A snapshot has passed or failed its check.
         0x0c1d RecoveryPointTested(RecoveryPointTested) as "PointChecked", schema 1, Control, level 5;
         /// A schedule goes on from a time on the leader's clock.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Fields;
 use super::named::named;
-use crate::ids::PointId;
+use crate::ids::RecoveryPointId;
 
 named! {
     /// The bottleneck that limited a transfer's speed.
@@ -49,7 +49,7 @@ impl Rate {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfer {
     /// The snapshot on which the incremental copy was based; `None`: it was a full copy.
-    pub base: Option<PointId>,
+    pub base: Option<RecoveryPointId>,
     /// Why the copy could not use the expected base snapshot; `None`: it could.
     pub fallback: Option<String>,
     /// Bytes of an earlier attempt that were verified and not sent again.

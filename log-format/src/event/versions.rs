@@ -147,7 +147,7 @@ impl Event {
                 ComputeEvent::VpsAdded(added) => added.profile.level(),
                 ComputeEvent::ServerRemembered(known) => known.profile.level(),
                 ComputeEvent::VpsChanged(changed) => changed.before.level().max(changed.after.level()),
-                ComputeEvent::PointKept(kept) => kept.point.profile.level(),
+                ComputeEvent::RecoveryPointKept(kept) => kept.point.profile.level(),
                 ComputeEvent::PartitionTollsSet(set) => set.mode?.level(),
                 ComputeEvent::JobPlanned(planned) => {
                     planned.steps.iter().filter_map(|step| step.level()).max()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, JobKind, Point, Subject};
+use log_format::event::{Alert, JobKind, RecoveryPoint, Subject};
 use log_format::ids::HostId;
 
 use super::AlertKind;
@@ -130,7 +130,7 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
 }
 
 /// The fate of a server of this host, with the recovery point from which it would start.
-pub(super) fn outcome_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (FailoverOutcome, Option<&'a Point>) {
+pub(super) fn outcome_of<'a>(shown: Hosting<'a>, vps: &'a Vps, host: HostId) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
     let compute = shown.compute;
     if vps.place.host != host {
         return (FailoverOutcome::HasLeft(vps.place.host), None);

@@ -7,7 +7,7 @@ use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
 use crate::times::DAY;
 use log_format::event::{
-    Alert, BackupExclusion, Destination, JobOutcome, Point, SnapshotPurpose, SubjectKind,
+    Alert, BackupExclusion, Destination, JobOutcome, RecoveryPoint, SnapshotPurpose, SubjectKind,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -69,7 +69,7 @@ pub(super) fn find(
 }
 
 /// The alert about the newest data that a server, which may be deleted, has left behind.
-fn left_behind(shown: Hosting<'_>, point: &Point) -> Alert {
+fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let (subject, id) = (shown.compute.subject_of(point), format!("{:.8}", point.id.to_string()));
     let (name, host) = (&subject.name, shown.host_name(point.place.host));
     let removal = match shown.compute.vps(point.vps) {
@@ -236,7 +236,7 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
 }
 
 fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
-    let is_copy = |point: &Point| {
+    let is_copy = |point: &RecoveryPoint| {
         matches!(
             point.keeper,
             SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_)

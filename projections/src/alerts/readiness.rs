@@ -19,17 +19,17 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
     Some(match gap {
         GapKind::NoOtherHost
         | GapKind::PoolNotShared
-        | GapKind::NotCopied
+        | GapKind::NotReplicated
         | GapKind::TooFewHosts
         | GapKind::Manual
         | GapKind::AddressStays
         | GapKind::ForwardAtHost
         | GapKind::NoLease => AlertKind::SafetyOff,
-        GapKind::NoCopy
+        GapKind::NoReplica
         | GapKind::StandbyUnreached
         | GapKind::StandbyUnfit
         | GapKind::NoMajority
-        | GapKind::OldCopy
+        | GapKind::OldReplica
         | GapKind::NoRoom
         | GapKind::HookLimit
         | GapKind::Held => AlertKind::WouldNotSurvive,
@@ -83,7 +83,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
 }
 
 const fn is_at_work(gap: GapKind) -> bool {
-    matches!(gap, GapKind::NoCopy | GapKind::NoFreshBackup)
+    matches!(gap, GapKind::NoReplica | GapKind::NoFreshBackup)
 }
 
 /// Whether an alert about the server itself, its job or its pool says the same.
@@ -95,7 +95,7 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
         return shown.compute.sharing_hosts(vps).any(|own| has_fault(own.host));
     }
     let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&vps.id));
-    (is_at_work(gap) || gap == GapKind::OldCopy)
+    (is_at_work(gap) || gap == GapKind::OldReplica)
         && (shown.compute.protection_gap(vps).is_some()
             || shown.has_late_recovery_point(vps)
             || shown.has_late_backup(vps)

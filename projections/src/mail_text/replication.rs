@@ -3,7 +3,7 @@
 use engine_protocol::bytes_in_words;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, RecoveryPointTested, PointLost, PoolJudged,
+    ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, RecoveryPointTested, RecoveryPointLost, PoolJudged,
     SnapshotPurpose, Text,
 };
 use log_format::time::Timestamp;
@@ -50,7 +50,7 @@ impl Writer<'_> {
             ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
             ComputeEvent::RecoveryPointTested(checked) => Some(self.restore_test_mail(checked, at)),
-            ComputeEvent::PointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
+            ComputeEvent::RecoveryPointLost(lost) => Some(self.lost_snapshot_mail(entry, lost, at)),
             ComputeEvent::PhonesCounted(counted) => self.takeovers_mail(counted.job, at),
             ComputeEvent::OutageEnded(ended) => self.takeovers_mail(ended.outage.job?, at),
             ComputeEvent::JobEnded(JobEnded {
@@ -105,10 +105,10 @@ impl Writer<'_> {
         mail.fact("ID", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
     }
 
-    fn lost_snapshot_mail(&self, entry: &Envelope, lost: &PointLost, at: Timestamp) -> RenderedMail {
+    fn lost_snapshot_mail(&self, entry: &Envelope, lost: &RecoveryPointLost, at: Timestamp) -> RenderedMail {
         let (title, what, page) = purpose_words_and_page(&lost.keeper);
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
-        let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::PointLost).count();
+        let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost).count();
         let lead = format!(
             "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
         );

@@ -24,7 +24,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
             let is_copied = compute.is_leased(vps) || at_sites.contains(&vps.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
-            (&vps.place.pool, if is_copied { Tenure::Copied } else { Tenure::Sole })
+            (&vps.place.pool, if is_copied { Tenure::Replicated } else { Tenure::Sole })
         } else {
             let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
             (!compute.is_shared(&vps.place) && !compute.is_outdated(point)).then_some(())?;

@@ -2,11 +2,11 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestCard};
 use ipnet::IpNet;
-use log_format::event::{JobKind, Nic, NicAddress, Point, SnapshotPurpose, Step, VpsOption, VpsSpec};
+use log_format::event::{JobKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, VpsOption, VpsSpec};
 use log_format::ids::{ClusterId, Epoch, HostId, VpsId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundCopy, Job, SYSTEM, Vps};
+use crate::decide::{Compute, FoundRecoveryPoint, Job, SYSTEM, Vps};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
@@ -24,7 +24,7 @@ impl Manifests<'_> {
     }
 
     /// The manifest of a snapshot, a recovery point or a backup.
-    pub fn of_point(self, point: &Point) -> Manifest {
+    pub fn of_point(self, point: &RecoveryPoint) -> Manifest {
         Manifest {
             point: Some(point.id),
             label: if let SnapshotPurpose::Labelled(label) = &point.keeper {
@@ -124,8 +124,8 @@ impl Manifests<'_> {
 }
 
 /// The copy that a manifest describes; `None` if it describes a volume.
-pub fn found_copy(manifest: &Manifest, bytes: Option<u64>) -> Option<FoundCopy> {
-    Some(FoundCopy {
+pub fn found_copy(manifest: &Manifest, bytes: Option<u64>) -> Option<FoundRecoveryPoint> {
+    Some(FoundRecoveryPoint {
         vps: manifest.id,
         point: manifest.point?,
         taken_at: manifest.taken_at,

@@ -2,7 +2,7 @@
 
 use engine_protocol::{Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Destination, JobKind, Step, StoreKind};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::manifests::Manifests;
 use super::servers::{restore_test_copy_fence, fence};
@@ -67,7 +67,7 @@ const fn limit_of(job: &Job) -> Option<u32> {
     if let JobKind::Copy { limit_mbps, .. } = job.work { limit_mbps } else { None }
 }
 
-fn transfer(compute: &Compute, job: &Job, point: PointId, base: Option<PointId>) -> Option<TransferRequest> {
+fn transfer(compute: &Compute, job: &Job, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
     Some(TransferRequest {
         job: job.id,
         fence: fence(compute, job.vps()?)?,

@@ -7,7 +7,7 @@ use log_format::event::{
     Condition, EngineKind, JobKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
     ProblemCode, Sealed, Source, Step, VpsOption, VpsSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, PointId, RunId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, RunId, VpsId};
 
 use super::checks::{probed_snapshot, test_boot};
 use super::shared;
@@ -594,7 +594,7 @@ pub(super) const fn restore_test_copy_fence(job: &Job) -> Fence {
 
 fn make_volume(compute: &Compute, job: &Job) -> Option<Action> {
     let (fence, of) = (Fence { vps: job.vps()?, epoch: job.epoch }, job.reads()?);
-    let from = |point: PointId| Contents::Point { of, point };
+    let from = |point: RecoveryPointId| Contents::Point { of, point };
     let (fence, contents, secret) = match &job.work {
         JobKind::Create { source, password, .. } => {
             let contents = match source {

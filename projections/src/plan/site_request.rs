@@ -4,7 +4,7 @@
 use engine_protocol::Manifest;
 use ipnet::IpNet;
 use log_format::event::StoreKind;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::decide::ToldServer;
@@ -19,7 +19,7 @@ pub enum SiteRequest {
         /// The servers that the source is fetching.
         open: Vec<VpsId>,
         /// Those that it runs again, each with the last snapshot that it has fetched.
-        done: Vec<(VpsId, PointId)>,
+        done: Vec<(VpsId, RecoveryPointId)>,
     },
     /// Asks for the source's recovery points and its quota.
     Points,
@@ -44,7 +44,7 @@ pub enum SiteRequest {
         /// The server.
         vps: VpsId,
         /// The id that the snapshot gets.
-        point: PointId,
+        point: RecoveryPointId,
         /// Whether the server is stopped first.
         is_last: bool,
     },

@@ -656,15 +656,15 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 host(removed.leftover.place.host)
             )
         }
-        ComputeEvent::PointKept(kept) => {
+        ComputeEvent::RecoveryPointKept(kept) => {
             let (name, keeper) = (named(&kept.point.profile.name), purpose(&kept.point.keeper));
             format!("A snapshot of {name} is kept on {} as {keeper}.", host(kept.point.place.host))
         }
-        ComputeEvent::PointLost(lost) => {
+        ComputeEvent::RecoveryPointLost(lost) => {
             let (name, keeper) = (named(&lost.subject.name), purpose(&lost.keeper));
             format!("A snapshot of {name} that was kept as {keeper} is gone from {}.", host(lost.place.host))
         }
-        ComputeEvent::PointMeasured(measured) => {
+        ComputeEvent::RecoveryPointMeasured(measured) => {
             format!(
                 "The snapshot {:.8} holds {}.",
                 measured.point.to_string(),

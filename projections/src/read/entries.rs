@@ -50,7 +50,7 @@ pub struct EntryFilter {
 const BOOKKEEPING: [Kind; 12] = [
     Kind::UsageRecorded,
     Kind::RunClaimed,
-    Kind::PointKept,
+    Kind::RecoveryPointKept,
     Kind::LeftoversNoted,
     Kind::BatchAdvanced,
     Kind::FenceStageSet,

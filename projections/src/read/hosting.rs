@@ -49,7 +49,7 @@ impl<'a> Hosting<'a> {
     }
 
     /// A server's backups, the oldest first.
-    pub fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::Point> + use<'a> {
+    pub fn backups(self, vps: &Vps) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
         self.compute
             .points_of(vps.id)
             .iter()
@@ -57,17 +57,17 @@ impl<'a> Hosting<'a> {
     }
 
     /// Whether a point's timestamp lies in the future, because a host's clock was ahead.
-    pub fn is_in_the_future(self, point: &event::Point) -> bool {
+    pub fn is_in_the_future(self, point: &event::RecoveryPoint) -> bool {
         CLOCK_TOLERANCE < point.taken_at.since(self.now)
     }
 
     /// Whether a point is older than this, or of an unknown age.
-    pub fn is_late(self, point: &event::Point, goal: Duration) -> bool {
+    pub fn is_late(self, point: &event::RecoveryPoint, goal: Duration) -> bool {
         goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
 
     /// The newest recovery point of each server of a source.
-    pub fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::Point>
+    pub fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::RecoveryPoint>
     where
         'a: 'b,
     {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BackupTo, CopyEvery, CpuModel, FailoverMode, OwnFailover};
+use log_format::event::{BackupTarget, ReplicationInterval, CpuModel, FailoverMode, OwnFailover};
 
 use super::{Gap, GapKind, unfit_standby, unreached_standby};
 use crate::decide::{Compute, Follows, Vps};
@@ -16,15 +16,15 @@ impl GapKind {
             Self::StandbyUnreached => "phones do not reach the hosts that could take over",
             Self::StandbyUnfit => "the standby has no KVM, or lacks the VM's processor model",
             Self::PoolNotShared => "no other host can use the shared pool now",
-            Self::NotCopied => "not replicated to another host",
-            Self::NoCopy => "no recovery point yet that another host could start",
+            Self::NotReplicated => "not replicated to another host",
+            Self::NoReplica => "no recovery point yet that another host could start",
             Self::TooFewHosts => "no failover with fewer than three hosts",
             Self::NoMajority => {
                 "no failover while another host is down, since the rest would have no majority"
             }
             Self::Manual => "the failover is manual",
             Self::NoLease => "no failover without a lease; set vps.lease_seconds in the host's configuration",
-            Self::OldCopy => "the newest recovery point is too old for a failover",
+            Self::OldReplica => "the newest recovery point is too old for a failover",
             Self::NoRoom => {
                 "the hosts with the replicas lack memory or disk space; move servers, or add a host"
             }
@@ -82,7 +82,7 @@ impl Gap<'_> {
                 .map(|plan| &plan.schedule.name)
         };
         let line = match self.kind {
-            GapKind::NotCopied | GapKind::NoCopy | GapKind::OldCopy if let Some(job) = paused(false) => {
+            GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica if let Some(job) = paused(false) => {
                 format!("replication resume {job}")
             }
             GapKind::NotBackedUp if let Some(job) = paused(true) => format!("backup job resume {job}"),
@@ -91,14 +91,14 @@ impl Gap<'_> {
                 "storage init --host HOST".to_owned()
             }
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
-            GapKind::NotCopied
+            GapKind::NotReplicated
                 if defaults.copy_minutes.is_none()
-                    && all(&|vps| vps.profile.copy_every() == CopyEvery::Default) =>
+                    && all(&|vps| vps.profile.copy_every() == ReplicationInterval::Default) =>
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
             }
-            GapKind::NotCopied => format!("server set {name} --copy-every 5m"),
-            GapKind::NoCopy | GapKind::OldCopy => format!("server copy {name}"),
+            GapKind::NotReplicated => format!("server set {name} --copy-every 5m"),
+            GapKind::NoReplica | GapKind::OldReplica => format!("server copy {name}"),
             GapKind::NoMajority => "cluster status".to_owned(),
             GapKind::Manual
                 if defaults.failover != FailoverMode::Automatic
@@ -166,7 +166,7 @@ impl Gap<'_> {
     }
 
     fn back_up_in(&self, name: &str, dataset: Option<&String>) -> String {
-        let follows = |vps: &&Vps| *vps.profile.backup() == BackupTo::Default;
+        let follows = |vps: &&Vps| *vps.profile.backup() == BackupTarget::Default;
         match dataset {
             None => "backup dataset add NAME --restic LOCATION".to_owned(),
             Some(dataset) if self.servers.iter().all(follows) => {

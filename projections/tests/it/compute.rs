@@ -323,7 +323,7 @@ impl Cluster {
         self.takeover_from(self.points(TWO).pop(), false)
     }
 
-    fn takeover_from(&self, point: Option<PointId>, is_forced: bool) -> ComputeCommand {
+    fn takeover_from(&self, point: Option<RecoveryPointId>, is_forced: bool) -> ComputeCommand {
         ComputeCommand::Takeover { vps: self.pbx, to: TWO, point, is_forced, reason: "test".to_owned() }
     }
 }
@@ -440,14 +440,14 @@ fn sealed() -> Sealed {
 }
 
 /// A copy from outside, whose server and point are known by one byte each.
-fn found(vps: u8, point: u8, spec: &VpsSpec) -> FoundCopy {
+fn found(vps: u8, point: u8, spec: &VpsSpec) -> FoundRecoveryPoint {
     let (vps, point, taken_at) =
-        (VpsId::new([vps; 16]), PointId::new([point; 16]), Timestamp::from_seconds(point.into()));
-    FoundCopy { vps, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
+        (VpsId::new([vps; 16]), RecoveryPointId::new([point; 16]), Timestamp::from_seconds(point.into()));
+    FoundRecoveryPoint { vps, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
 }
 
 fn sent(rate: Rate) -> Output {
-    Output::Sent(Transfer { base: Some(PointId::default()), fallback: None, resumed_from: 0, rate })
+    Output::Sent(Transfer { base: Some(RecoveryPointId::default()), fallback: None, resumed_from: 0, rate })
 }
 
 fn trouble(code: ProblemCode) -> Result<Output, Problem> {

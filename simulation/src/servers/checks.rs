@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, Point, PoolRef,
+    ComputeEvent, Event, JobKind as Kind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint, PoolRef,
     SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
@@ -50,7 +50,7 @@ fn holds(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violati
     ensure(condition, Checker::Servers, detail)
 }
 
-fn key(point: &Point) -> Key {
+fn key(point: &RecoveryPoint) -> Key {
     (point.place.pool.clone(), point.vps, point.id)
 }
 
@@ -67,7 +67,7 @@ impl Checks {
             .collect();
         let may_prune = entry.command == HOUSEKEEPING
             && events.iter().any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
-        let before: Vec<Point> = self.model.compute().points().filter(|_| may_prune).cloned().collect();
+        let before: Vec<RecoveryPoint> = self.model.compute().points().filter(|_| may_prune).cloned().collect();
         self.model.evolve(index, entry);
         for event in &events {
             if let ComputeEvent::RunClaimed(claimed) = event {
@@ -310,9 +310,9 @@ fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<S
 }
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
-fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
+fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
     let is_kept =
-        |point: &&Point| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
+        |point: &&RecoveryPoint| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
     for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
     {
         let is_cause = |event: &&ComputeEvent| {
@@ -325,12 +325,12 @@ fn check_pruned(before: &[Point], state: &Compute, events: &[&ComputeEvent]) -> 
         let is_of_defaults = matches!(&old.keeper, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
             && state.vps(old.vps).is_some_and(|vps| vps.safety.copies.is_none() && !is_copied(state, vps));
-        let is_peer = |new: &&Point| {
+        let is_peer = |new: &&RecoveryPoint| {
             (new.keeper == old.keeper && (may_move || new.place == old.place))
                 || (is_of_defaults && matches!(new.keeper, SnapshotPurpose::Replica(_)))
         };
         let is_older =
-            |peer: &Point| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
+            |peer: &RecoveryPoint| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
         let has_newer = state.points_of(old.vps).iter().filter(is_peer).any(|peer| !is_older(peer));
         holds(has_newer || is_off || events.iter().any(is_cause), || {
             format!("pruned without a newer one: {old:?}")

@@ -8,7 +8,7 @@ use log_format::event::{
     BackupExclusion, Destination, EngineKind, FailoverMode, JobOutcome, Output, PoolRef, SnapshotPurpose,
     Source, Step,
 };
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
 use projections::decide::{ComputeCommand, IdleWork, Job, NewClone, NewVps, NicRequest};
 use projections::plan::servers::ActionKey;
 
@@ -314,7 +314,7 @@ fn moved_machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
-fn replica_without_base(plain: &mut PlainCluster, vps: VpsId) -> Result<PointId, Violation> {
+fn replica_without_base(plain: &mut PlainCluster, vps: VpsId) -> Result<RecoveryPointId, Violation> {
     submit(plain, ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
     for _ in 0..2 {
         submit(plain, ComputeCommand::Run("geo".to_owned()))?;

@@ -2,7 +2,7 @@
 //! from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, BackupTo, CephPool, CopyEvery, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
+    BackupExclusion, BackupTarget, CephPool, ReplicationInterval, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
     OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Sealed, Selection, Source, StoreKind,
     VpsNetwork, VpsOption,
 };
@@ -76,15 +76,15 @@ fn failover_mode(prng: &mut Prng) -> FailoverMode {
 }
 
 pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
-    let cycles = [CopyEvery::Minutes(1), CopyEvery::Minutes(1), CopyEvery::Minutes(5), CopyEvery::Off];
+    let cycles = [ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(5), ReplicationInterval::Off];
     let datasets = Vec::from_iter(
-        state.datasets().map(|own| BackupTo::Dataset(own.name.clone())).chain([BackupTo::Off]),
+        state.datasets().map(|own| BackupTarget::Dataset(own.name.clone())).chain([BackupTarget::Off]),
     );
     DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
         failover: Some(if prng.chance(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
         backup: prng.pick(&datasets).cloned().filter(|_| prng.chance(600)),
-        restore_test_every: Some(CopyEvery::Minutes(1)),
+        restore_test_every: Some(ReplicationInterval::Minutes(1)),
     }
 }
 
@@ -92,11 +92,11 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
 pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<VpsOption> {
     let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
     let options = [
-        VpsOption::CopyEvery(CopyEvery::Minutes(1)),
-        VpsOption::CopyEvery(CopyEvery::Minutes(1)),
-        VpsOption::CopyEvery(*prng.pick(&[CopyEvery::Off, CopyEvery::Default])?),
+        VpsOption::CopyEvery(ReplicationInterval::Minutes(1)),
+        VpsOption::CopyEvery(ReplicationInterval::Minutes(1)),
+        VpsOption::CopyEvery(*prng.pick(&[ReplicationInterval::Off, ReplicationInterval::Default])?),
         VpsOption::Failover(*prng.pick(&OwnFailover::ALL)?),
-        VpsOption::Backup(BackupTo::Dataset(DATASET.to_owned())),
+        VpsOption::Backup(BackupTarget::Dataset(DATASET.to_owned())),
         VpsOption::ApartFrom(other.clone()),
         VpsOption::TogetherWith(other),
     ];

@@ -8,7 +8,7 @@ use anyhow::{Context, anyhow};
 use cli::output;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AttackEvent, BackupTo, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised,
+    Actor, AttackEvent, BackupTarget, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised,
     Limiter, Output, PartitionCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template,
     Text, Transfer, Virtualization,
 };
@@ -188,7 +188,7 @@ impl Cluster {
             retention,
             tests_each_backup: false,
         }))?;
-        let backup = Some(BackupTo::Dataset("vault".to_owned()));
+        let backup = Some(BackupTarget::Dataset("vault".to_owned()));
         self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;
         let customer = |number| format!("customer{number}");
         for partition in (0..customers).map(customer) {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use engine_protocol::Manifest;
 use log_format::event::{Problem, VpsOption};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use serde::Deserialize;
 
 use super::call::Call;
@@ -63,7 +63,7 @@ impl Repository<'_> {
         }
     }
 
-    fn save(&self, call: &Call<'_>, point: PointId) -> Result<u64, Failure> {
+    fn save(&self, call: &Call<'_>, point: RecoveryPointId) -> Result<u64, Failure> {
         let mut summary = Report::default();
         let saved = self.run_when_unlocked(call, &mut |line| match serde_json::from_slice(line) {
             Ok(Report { bytes_done: Some(done), total_bytes, .. }) => self.context.report(done, total_bytes),
@@ -79,7 +79,7 @@ impl Repository<'_> {
     }
 
     /// Makes sure that an incomplete snapshot never counts as a backup.
-    fn void(&self, id: &str, point: PointId) -> Result<(), Failure> {
+    fn void(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
         // Removing needs the repository alone and the right to delete, and adding needs neither.
         let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
         let call = Call::writing(&["backup", "--force", "--host=palisade-incomplete", &tags, "/etc/passwd"]);

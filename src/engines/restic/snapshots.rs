@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use data_encoding::BASE64URL_NOPAD;
 use engine_protocol::{Manifest, StoredBackup};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use serde::Deserialize;
 
 /// The tag of every backup of a server.
@@ -45,12 +45,12 @@ pub(super) struct Listing {
     pub(super) waste: Vec<String>,
 }
 
-pub(super) fn point_tag(point: PointId) -> String {
+pub(super) fn point_tag(point: RecoveryPointId) -> String {
     format!("point={point}")
 }
 
 /// The arguments with which `restic backup` labels a backup. `json` is the manifest's.
-pub(super) fn labels(manifest: &Manifest, point: PointId, json: &[u8]) -> Vec<String> {
+pub(super) fn labels(manifest: &Manifest, point: RecoveryPointId, json: &[u8]) -> Vec<String> {
     let time: String = manifest.taken_at.to_string().replace('T', " ").chars().take(19).collect();
     vec![
         format!("--host={}", manifest.name),

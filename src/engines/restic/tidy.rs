@@ -2,7 +2,7 @@
 
 use engine_protocol::{RepositoryCare, RepositoryFindings, StoredBackup};
 use log_format::event::{Integrity, Problem};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::Repository;
 use super::call::Call;
@@ -17,7 +17,7 @@ impl Repository<'_> {
     /// only if the server says that there is none.
     pub(crate) fn tidy(
         &self,
-        expired: &[PointId],
+        expired: &[RecoveryPointId],
         may_create: bool,
         care: RepositoryCare,
     ) -> Result<(Vec<StoredBackup>, RepositoryFindings), Problem> {
@@ -56,7 +56,7 @@ impl Repository<'_> {
     fn forget(
         &self,
         listing: &mut Listing,
-        expired: &[PointId],
+        expired: &[RecoveryPointId],
         care: RepositoryCare,
     ) -> Result<bool, Failure> {
         self.unlock()?;

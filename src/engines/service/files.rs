@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::session::{GuestPath, Replaced};
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use rustix::io::Errno;
 
 pub(super) use self::install::has_staged_files;
@@ -44,7 +44,7 @@ impl Service {
     pub(super) fn download(
         &self,
         file: &GuestPath,
-        from: Option<(String, PointId)>,
+        from: Option<(String, RecoveryPointId)>,
         session: &Session,
     ) -> Result<(), Problem> {
         let path = checked_path(&file.path)?;

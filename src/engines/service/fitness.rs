@@ -6,7 +6,7 @@ use std::sync::Arc;
 use engine_protocol::bytes_in_words;
 use engine_protocol::{Needs, RunConfig, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::{Service, engine, guest};
 use crate::context::CallContext;
@@ -15,7 +15,7 @@ use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::stores::{SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
-    pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<PointId>, Problem> {
+    pub(super) fn points(&self, vps: VpsId, pool: &str) -> Result<Vec<RecoveryPointId>, Problem> {
         Ok(self.snapshots(vps, pool)?.iter().map(|snapshot| snapshot.point).collect())
     }
 
@@ -24,7 +24,7 @@ impl Service {
         &self,
         vps: VpsId,
         pool: &str,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<u64, Problem> {
         let snapshot = self.snapshots(vps, pool)?.into_iter().find(|snapshot| snapshot.point == point);
@@ -76,7 +76,7 @@ impl Service {
     /// Fails unless a pool has this snapshot, and room for a volume that is made from it.
     pub(super) fn check_point(
         &self,
-        key: (VpsId, PointId),
+        key: (VpsId, RecoveryPointId),
         pool: &str,
         free: u64,
         context: &CallContext,

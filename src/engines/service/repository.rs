@@ -6,7 +6,7 @@ use engine_protocol::{
     Contents, EngineResponse, Fence, GuestSetup, RepositoryAccess, RepositoryRequest, RepositorySession,
 };
 use log_format::event::{EngineKind, Problem};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::images::Draft;
 use super::session::Session;
@@ -97,7 +97,7 @@ impl Service {
         &self,
         repository: &Repository<'_>,
         (fence, pool): (Fence, &str),
-        (point, setup): (PointId, &GuestSetup),
+        (point, setup): (RecoveryPointId, &GuestSetup),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
@@ -120,7 +120,7 @@ impl Service {
     fn replacing_backup(
         &self,
         repository: &Repository<'_>,
-        point: PointId,
+        point: RecoveryPointId,
         pool: &str,
     ) -> Result<Backup, Problem> {
         let backup = self.backup_for(repository, point, pool)?;
@@ -134,7 +134,7 @@ impl Service {
     }
 
     /// Finds a backup, and refuses it if this pool cannot hold its kind of server.
-    fn backup_for(&self, repository: &Repository<'_>, point: PointId, pool: &str) -> Result<Backup, Problem> {
+    fn backup_for(&self, repository: &Repository<'_>, point: RecoveryPointId, pool: &str) -> Result<Backup, Problem> {
         let (store, backup) = (self.pools.get(pool)?, repository.find(point)?);
         let need = match backup.stored.manifest.engine {
             engine if engine == store.kind().engine() => return Ok(backup),

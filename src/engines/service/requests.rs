@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, Fence, Priority, RunConfig, Running, VERSION};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use super::images::Draft;
@@ -116,7 +116,7 @@ impl Service {
         &self,
         vps: VpsId,
         pool: &str,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         let measure = || self.full_stream_bytes(vps, pool, point, context);
@@ -344,7 +344,7 @@ impl Service {
     fn is_unchanged(
         &self,
         fence: Fence,
-        point: PointId,
+        point: RecoveryPointId,
         round: Timestamp,
     ) -> Result<EngineResponse, Problem> {
         self.fences.admit(fence)?;
@@ -357,7 +357,7 @@ impl Service {
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
     /// fails with `Missing`. So that code is returned only if a readable pool lacks the volume,
     /// never for a pool that is not mounted.
-    fn snapshot(&self, fence: Fence, point: PointId, context: &CallContext) -> Result<(), Problem> {
+    fn snapshot(&self, fence: Fence, point: RecoveryPointId, context: &CallContext) -> Result<(), Problem> {
         let _lock = self.lock(fence, LockKind::Volume, context)?;
         let unproven =
             |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::{Contents, Fence, GuestSetup};
 use log_format::event::Problem;
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::locks::LockKind;
 use super::{Service, engine, folder, guest};
@@ -21,7 +21,7 @@ impl Service {
         &self,
         fence: Fence,
         pool: &str,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let vps = fence.vps;
@@ -42,7 +42,7 @@ impl Service {
     /// `draft` gets its result, and returns the folder with the new data.
     pub(super) fn replace_volume_by<T>(
         &self,
-        (fence, pool, point): (Fence, &str, PointId),
+        (fence, pool, point): (Fence, &str, RecoveryPointId),
         check: impl FnOnce() -> Result<T, Problem>,
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
@@ -91,7 +91,7 @@ impl Service {
         &self,
         fence: Fence,
         store: &dyn VolumeStore,
-        (point, draft): (PointId, &Path),
+        (point, draft): (RecoveryPointId, &Path),
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {

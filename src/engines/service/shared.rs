@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use engine_protocol::{Attachment, EngineResponse, Fence, Manifest, RunConfig, SharedRequest, image_pool};
 use log_format::event::{Problem, VpsOption};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::locks::LockKind;
 use super::{Service, guest};
@@ -29,7 +29,7 @@ const MAX_WAITING_MANIFESTS: usize = 16_384;
 
 /// The manifests for images, by the names of their pools. An image may not be attached yet.
 #[derive(Default)]
-pub(super) struct WaitingManifests(Mutex<BTreeMap<(String, Option<PointId>), Manifest>>);
+pub(super) struct WaitingManifests(Mutex<BTreeMap<(String, Option<RecoveryPointId>), Manifest>>);
 
 impl WaitingManifests {
     pub(super) fn add(&self, pool: &str, manifest: &Manifest) {
@@ -143,7 +143,7 @@ impl Service {
         if has_ended { files::remove(&folder) } else { Ok(()) }
     }
 
-    pub(super) fn drop_point(&self, vps: VpsId, pool: &str, point: PointId) -> Result<(), Problem> {
+    pub(super) fn drop_point(&self, vps: VpsId, pool: &str, point: RecoveryPointId) -> Result<(), Problem> {
         let Ok(shared) = self.pools.shared(pool) else {
             return self.pools.get(pool)?.drop_snapshot(vps, point);
         };

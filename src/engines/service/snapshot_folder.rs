@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::Service;
 use crate::context::CallContext;
@@ -34,7 +34,7 @@ impl Service {
     pub(super) fn open_snapshot(
         &self,
         pool: &str,
-        snapshot: (VpsId, PointId),
+        snapshot: (VpsId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
         // As with an image, the draft shares the snapshot's blocks. `draft` would copy them on ZFS.

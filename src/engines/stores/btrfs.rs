@@ -16,7 +16,7 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use self::quota::Quotas;
@@ -111,7 +111,7 @@ impl VolumeStore for Btrfs {
         self.tree.servers()
     }
 
-    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
         Ok(Timestamp::from_seconds(describe(&self.tree.existing_point((vps, point))?)?.made_at))
     }
 
@@ -135,7 +135,7 @@ impl VolumeStore for Btrfs {
         Ok(self.tree.volume(vps))
     }
 
-    fn draft(&self, vps: VpsId, from: Option<(VpsId, PointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
+    fn draft(&self, vps: VpsId, from: Option<(VpsId, RecoveryPointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
         if let Some(key) = from {
             subvolumes::snapshot_writable(&self.tree.existing_point(key)?, &draft)?;
@@ -156,7 +156,7 @@ impl VolumeStore for Btrfs {
     fn finish_from_image(&self, vps: VpsId) -> Result<PathBuf, Problem> {
         // A temporary snapshot flushes only this subvolume, while `syncfs` would flush the whole
         // pool.
-        let (key, context) = ((vps, PointId::default()), CallContext::default());
+        let (key, context) = ((vps, RecoveryPointId::default()), CallContext::default());
         let _guard = self.inbox().locks().wait(key, &context)?;
         self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(vps), path))?;
         self.tree.finish(vps, |_| Ok(()))
@@ -178,7 +178,7 @@ impl VolumeStore for Btrfs {
     fn snapshot(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -188,7 +188,7 @@ impl VolumeStore for Btrfs {
     fn snapshot_paused(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -217,7 +217,7 @@ impl VolumeStore for Btrfs {
         })
     }
 
-    fn is_unchanged(&self, vps: VpsId, point: PointId, round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(&self, vps: VpsId, point: RecoveryPointId, round: Timestamp) -> Result<bool, Problem> {
         let volume = self.tree.volume(vps).ok_or_else(|| no_volume(vps))?;
         let snapshot = describe(&self.tree.existing_point((vps, point))?)?;
         let is_same = || {
@@ -231,7 +231,7 @@ impl VolumeStore for Btrfs {
         self.flush_for(round).and_then(|()| is_same())
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
         read(&self.tree.existing_point((vps, point))?)
     }
 
@@ -321,7 +321,7 @@ impl VolumeStore for Btrfs {
         })
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         self.tree.remove_point((vps, point))
     }
 

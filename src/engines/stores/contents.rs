@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use crate::files;
 use crate::problem::{invalid, quoted};
@@ -14,7 +14,7 @@ pub enum Content {
     /// The volume of this virtual server.
     Volume(VpsId),
     /// A snapshot of this virtual server, or an added image.
-    Snapshot(VpsId, PointId),
+    Snapshot(VpsId, RecoveryPointId),
     /// The path of a file, or the name of a dataset, that Palisade did not make.
     Foreign(String),
 }

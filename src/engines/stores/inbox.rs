@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::Content;
 use super::locks::{Guard, Locks};
@@ -26,7 +26,7 @@ const MAX_REFUSED_SNAPSHOTS: usize = 256;
 const SPOOL_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 
 /// Identifies a snapshot in a pool: its virtual server and its id.
-pub(super) type Key = (VpsId, PointId);
+pub(super) type Key = (VpsId, RecoveryPointId);
 
 /// The name of a snapshot's file or folder.
 pub(super) fn name_of((vps, point): Key) -> String {
@@ -36,7 +36,7 @@ pub(super) fn name_of((vps, point): Key) -> String {
 /// Parses the name of a snapshot's file or folder; the reverse of [`name_of`].
 pub(super) fn key_of(name: &str) -> Option<Key> {
     let (vps, point) = name.split_once('-')?;
-    VpsId::parse(vps).zip(PointId::parse(point))
+    VpsId::parse(vps).zip(RecoveryPointId::parse(point))
 }
 
 /// A pool's state of incoming snapshots: partly received streams, locks, and refused snapshots.
@@ -67,7 +67,7 @@ impl Inbox {
     pub(crate) fn admit(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         is_return: bool,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
@@ -80,14 +80,14 @@ impl Inbox {
     pub(super) fn reserve(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<Guard<'_, Key>, Problem> {
         let guard = self.locks.wait((vps, point), context)?;
         self.refuse_dropped(vps, point).map(|()| guard)
     }
 
-    fn refuse_dropped(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    fn refuse_dropped(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
         if dropped.as_chunks().0.contains(&key_hash((vps, point))) {
             let detail = format!("recovery point {point} was removed from this pool, and is not taken again");
@@ -97,24 +97,24 @@ impl Inbox {
     }
 
     /// Notes that the store has refused an incremental stream of a snapshot.
-    pub(crate) fn record_refusal(&self, vps: VpsId, point: PointId) {
+    pub(crate) fn record_refusal(&self, vps: VpsId, point: RecoveryPointId) {
         let mut refused = held(&self.refused);
         refused.push_front((vps, point));
         refused.truncate(MAX_REFUSED_SNAPSHOTS);
     }
 
     /// Whether an incremental stream of this snapshot was refused, so that a full one is needed.
-    pub(crate) fn needs_full_stream(&self, vps: VpsId, point: PointId) -> bool {
+    pub(crate) fn needs_full_stream(&self, vps: VpsId, point: RecoveryPointId) -> bool {
         held(&self.refused).contains(&(vps, point))
     }
 
     /// The file with the bytes that have arrived of a snapshot.
-    pub(crate) fn spool(&self, vps: VpsId, point: PointId) -> PathBuf {
+    pub(crate) fn spool(&self, vps: VpsId, point: RecoveryPointId) -> PathBuf {
         self.spools.join(name_of((vps, point)))
     }
 
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
-    pub(super) fn close(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    pub(super) fn close(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         self.record_dropped(key_hash((vps, point)))?;
         let _guard = self.locks.cancel_holder_and_acquire((vps, point), &CallContext::default())?;
         files::remove(&self.spool(vps, point))

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use engine_protocol::Manifest;
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::VolumeStore;
 use crate::problem::{IoContext, invalid};
@@ -25,7 +25,7 @@ fn folder_of(home: &Path, vps: VpsId) -> PathBuf {
     home.join(FOLDER).join(vps.to_string())
 }
 
-fn file_of(home: &Path, vps: VpsId, point: Option<PointId>) -> PathBuf {
+fn file_of(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) -> PathBuf {
     folder_of(home, vps).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
 }
 
@@ -62,13 +62,13 @@ fn write_with(
 }
 
 /// The manifest of a volume or a snapshot, if it can be read and describes that data.
-pub(crate) fn read(home: &Path, vps: VpsId, point: Option<PointId>) -> Option<Manifest> {
+pub(crate) fn read(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) -> Option<Manifest> {
     let manifest: Manifest = records::read(&file_of(home, vps, point)).ok()??;
     (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (vps, point)).then_some(manifest)
 }
 
 /// Removes a manifest after its data. One that stays goes with a later sweep.
-pub(crate) fn remove(home: &Path, vps: VpsId, point: Option<PointId>) {
+pub(crate) fn remove(home: &Path, vps: VpsId, point: Option<RecoveryPointId>) {
     let _swept_later = files::remove(&file_of(home, vps, point));
     let _has_others = files::remove_empty(&folder_of(home, vps));
 }
@@ -86,7 +86,7 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
         let mut old = files::names(&folder_of(&home, vps))?;
         old.retain(|name| is_old(&folder_of(&home, vps).join(name)));
         let points =
-            Vec::from_iter(old.iter().filter_map(|name| PointId::parse(name.strip_suffix(".json")?)));
+            Vec::from_iter(old.iter().filter_map(|name| RecoveryPointId::parse(name.strip_suffix(".json")?)));
         let held = if points.is_empty() { Vec::new() } else { store.snapshots(vps)? };
         for point in points.into_iter().filter(|point| held.iter().all(|other| other.point != *point)) {
             remove(&home, vps, Some(point));

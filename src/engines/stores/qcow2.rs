@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use self::layers::Disk;
@@ -144,7 +144,7 @@ impl VolumeStore for Qcow2 {
         self.tree.servers()
     }
 
-    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
         files::modified_at(&self.tree.existing_point((vps, point))?.join(LABEL_FILE))
     }
 
@@ -159,7 +159,7 @@ impl VolumeStore for Qcow2 {
     fn draft(
         &self,
         vps: VpsId,
-        from: Option<(VpsId, PointId)>,
+        from: Option<(VpsId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(vps)?;
@@ -202,7 +202,7 @@ impl VolumeStore for Qcow2 {
     fn snapshot(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -232,11 +232,11 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn remark(&self, vps: VpsId, point: PointId) -> Option<String> {
+    fn remark(&self, vps: VpsId, point: RecoveryPointId) -> Option<String> {
         fs::read_to_string(self.tree.point((vps, point)).join(REMARK_FILE)).ok()
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
         read(&self.tree.existing_point((vps, point))?.join(FILES_DIR))
     }
 
@@ -283,7 +283,7 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         self.tree.remove_point((vps, point))
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::inbox::{Inbox, Key, key_of, name_of};
 use super::{Capacity, Content, manifests};
@@ -37,7 +37,7 @@ pub(super) fn volume_exists_error(vps: VpsId) -> Problem {
     Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {vps} already"))
 }
 
-pub(crate) fn no_snapshot(point: PointId) -> Problem {
+pub(crate) fn no_snapshot(point: RecoveryPointId) -> Problem {
     Problem::new(ProblemCode::Missing, format!("the pool has no recovery point {point}"))
 }
 
@@ -121,7 +121,7 @@ impl Tree {
         Some(self.point(key)).filter(|path| path.exists()).ok_or_else(|| no_snapshot(key.1))
     }
 
-    pub(super) fn points(&self, vps: VpsId) -> Result<Vec<PointId>, Problem> {
+    pub(super) fn points(&self, vps: VpsId) -> Result<Vec<RecoveryPointId>, Problem> {
         let names = files::names(&self.home.join("points"))?;
         let keys = names.iter().filter_map(|name| key_of(name));
         Ok(keys.filter(|key| key.0 == vps).map(|key| key.1).collect())

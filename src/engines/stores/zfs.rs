@@ -24,7 +24,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 pub(super) use self::adoption::{import, move_mount_points};
@@ -82,9 +82,9 @@ pub(super) struct Zfs {
 enum Origin {
     Empty,
     /// The draft is a clone of this snapshot of the same server.
-    OwnSnapshot(PointId),
+    OwnSnapshot(RecoveryPointId),
     /// The draft is a copy of this snapshot of another server.
-    CopyOf((VpsId, PointId)),
+    CopyOf((VpsId, RecoveryPointId)),
     /// The draft is a clone of the image's snapshot with this full name.
     Image(String),
 }
@@ -203,7 +203,7 @@ impl Zfs {
 
     /// Mounts the volume after a rename of a snapshot has left it unmounted. Returns `problem` if
     /// the rename itself failed.
-    fn mount_again(&self, vps: VpsId, point: PointId, problem: Problem) -> Result<(), Problem> {
+    fn mount_again(&self, vps: VpsId, point: RecoveryPointId, problem: Problem) -> Result<(), Problem> {
         let family = self.read_datasets(vps)?;
         if family.find_point(point).is_some() {
             return Err(problem);
@@ -323,7 +323,7 @@ impl Zfs {
     fn copy(
         &self,
         vps: VpsId,
-        (of, point): (VpsId, PointId),
+        (of, point): (VpsId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<String, Problem> {
         let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
@@ -410,7 +410,7 @@ impl VolumeStore for Zfs {
         Ok(children.filter_map(VpsId::parse).collect())
     }
 
-    fn made_at(&self, vps: VpsId, point: PointId) -> Result<Timestamp, Problem> {
+    fn made_at(&self, vps: VpsId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
         let [seconds] = numeric_properties(&self.snapshot_name((vps, point))?, ["creation"])?;
         Ok(files::from_unix_seconds(seconds))
     }
@@ -438,7 +438,7 @@ impl VolumeStore for Zfs {
     fn draft(
         &self,
         vps: VpsId,
-        from: Option<(VpsId, PointId)>,
+        from: Option<(VpsId, RecoveryPointId)>,
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let origin = match from {
@@ -452,7 +452,7 @@ impl VolumeStore for Zfs {
     fn draft_from_image(
         &self,
         vps: VpsId,
-        image: (VpsId, PointId),
+        image: (VpsId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         self.replace_draft(vps, Origin::Image(self.snapshot_name(image)?), context)
@@ -479,7 +479,7 @@ impl VolumeStore for Zfs {
     fn snapshot(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         _: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -489,7 +489,7 @@ impl VolumeStore for Zfs {
     fn snapshot_paused(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -503,7 +503,7 @@ impl VolumeStore for Zfs {
         })
     }
 
-    fn read_snapshot(&self, vps: VpsId, point: PointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
         self.read_through_clone(vps, point, read)
     }
 
@@ -529,7 +529,7 @@ impl VolumeStore for Zfs {
 
     /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
     /// moves its origin's snapshots into it.
-    fn bases(&self, vps: VpsId, point: PointId) -> Result<Vec<Snapshot>, Problem> {
+    fn bases(&self, vps: VpsId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &ServerDatasets| {
             let line = family.find_point(point).and_then(|mark| family.dataset_of(mark));
             let is_own = |origin: &str| self.owner_of(origin) == Some(vps);
@@ -592,7 +592,7 @@ impl VolumeStore for Zfs {
         result
     }
 
-    fn remove_snapshot(&self, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    fn remove_snapshot(&self, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         self.with_datasets(vps, |family| {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
             // A held snapshot is not renamed, since the program that holds it releases it by its

@@ -1,7 +1,7 @@
 //! Chooses the base snapshot of an incremental stream. It does no IO.
 
 use engine_protocol::FallbackSentence;
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use crate::stores::{Guid, Snapshot};
 
@@ -11,8 +11,8 @@ use crate::stores::{Guid, Snapshot};
 /// if its guid is equal, since one of the same name may have been changed.
 pub(super) fn choose(
     candidates: &[Snapshot],
-    inventory: &[(PointId, Guid)],
-    expected: Option<PointId>,
+    inventory: &[(RecoveryPointId, Guid)],
+    expected: Option<RecoveryPointId>,
 ) -> (Option<Snapshot>, Option<String>) {
     let mut common = candidates.iter().copied().filter(|own| inventory.contains(&(own.point, own.guid)));
     let base = common.clone().find(|base| Some(base.point) == expected).or_else(|| common.next());
@@ -33,7 +33,7 @@ mod tests {
 
     #[test]
     fn the_mismatch_cases_choose_their_base_and_say_why() {
-        let point = |number: u8| PointId::new([number; 16]);
+        let point = |number: u8| RecoveryPointId::new([number; 16]);
         let candidates = [3, 2, 1].map(|number| Snapshot { point: point(number), guid: [number; 16] });
         // The target's names and guids, the expected base, the chosen one, a part of the reason.
         for (target, expected, chosen, reason) in [

@@ -8,7 +8,7 @@ use std::io;
 
 use engine_protocol::TransferRequest;
 use log_format::event::{Problem, ProblemCode, StoreKind};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -37,7 +37,7 @@ pub(super) struct Head {
 pub(super) struct Plan {
     pub(super) guid: Guid,
     /// The base of an incremental stream. It is the snapshot itself if the target has that already.
-    pub(super) base: Option<(PointId, Guid)>,
+    pub(super) base: Option<(RecoveryPointId, Guid)>,
     pub(super) fallback: Option<String>,
     pub(super) estimate: u64,
 }
@@ -50,7 +50,7 @@ pub(super) enum Message {
     /// Opens a measurement of the link; random data follows.
     Measure,
     /// The target's store, and its snapshots of the virtual server.
-    Inventory(StoreKind, Vec<(PointId, Guid)>),
+    Inventory(StoreKind, Vec<(RecoveryPointId, Guid)>),
     Plan(Plan),
     /// The length and the hash of the bytes that the target has from an earlier attempt.
     Resume(u64, Hash),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use engine_protocol::{Priority, TransferRequest};
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 
@@ -41,7 +41,7 @@ pub struct Arrival {
     /// The length of the stream; 0: the pool had the snapshot already.
     pub bytes: u64,
     /// The snapshot on which the stream was based; `None`: it was a full one.
-    pub base: Option<PointId>,
+    pub base: Option<RecoveryPointId>,
 }
 
 /// Answers [`super::send`] or [`super::measure`] at the other end of the stream. A snapshot is
@@ -152,7 +152,7 @@ async fn forward_to_service(
     source: &mut (impl AsyncRead + Unpin),
     mut service: WriteHalf<'_>,
     watchdog: &Watchdog,
-    base: &OnceLock<Option<PointId>>,
+    base: &OnceLock<Option<RecoveryPointId>>,
 ) -> io::Error {
     let mut piece = Vec::with_capacity(PIECE_BYTES);
     while base.get().is_none() {

@@ -11,9 +11,9 @@ impl ComputeView<'_> {
     /// The server of a point, or the first of its former selves. A cluster that has found backups in
     /// a repository does not know which server was restored from which, but a restore keeps the
     /// name, the customer and the MAC address.
-    fn first_self(self, point: &event::Point) -> VpsId {
-        let mac = |point: &event::Point| point.profile.nics.first().map(|card| card.mac);
-        let is_same = |other: &&event::Point| {
+    fn first_self(self, point: &event::RecoveryPoint) -> VpsId {
+        let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|card| card.mac);
+        let is_same = |other: &&event::RecoveryPoint| {
             mac(other) == mac(point)
                 && (&other.profile.name, &other.profile.partition)
                     == (&point.profile.name, &point.profile.partition)
@@ -28,7 +28,7 @@ impl ComputeView<'_> {
             .map_or(point.vps, |first| first.vps)
     }
 
-    pub(crate) fn point(self, point: &event::Point) -> Point {
+    pub(crate) fn point(self, point: &event::RecoveryPoint) -> Point {
         let keeper = if let SnapshotPurpose::Replica(name)
         | SnapshotPurpose::Backup(name)
         | SnapshotPurpose::SentToSite(name)
@@ -62,7 +62,7 @@ impl ComputeView<'_> {
     }
 
     /// The state of a point's last test boot; `None` if the point was never checked.
-    pub(super) fn restore_test_result(self, point: &event::Point) -> Option<PointCheck> {
+    pub(super) fn restore_test_result(self, point: &event::RecoveryPoint) -> Option<PointCheck> {
         let last = self.compute.restore_test_of(point);
         let state = match last {
             _ if self.compute.is_being_tested(point.id)

@@ -150,7 +150,7 @@ impl ComputeView<'_> {
             fate: match outcome {
                 Survival::FailsOver(_) => SurvivalFate::FailsOver,
                 Survival::NeedsPerson(..) => SurvivalFate::NeedsPerson,
-                Survival::NoCopy => SurvivalFate::NoCopy,
+                Survival::NoReplica => SurvivalFate::NoCopy,
                 Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
             },
             to: outcome.recovery().map(|at| self.host(at.host)),

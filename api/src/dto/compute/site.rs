@@ -91,7 +91,7 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    fn server_of_source(self, newest: &event::Point, policy: &SourcePolicy) -> SiteServer {
+    fn server_of_source(self, newest: &event::RecoveryPoint, policy: &SourcePolicy) -> SiteServer {
         let theirs = self.compute.spec_at_source(newest);
         let lost = self.compute.lost_in_takeover(&theirs, policy);
         let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));

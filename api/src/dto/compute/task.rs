@@ -113,7 +113,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The recovery point or the backup that a task of a run has made.
-    fn point_made_by(self, job: &Job) -> Option<&'a event::Point> {
+    fn point_made_by(self, job: &Job) -> Option<&'a event::RecoveryPoint> {
         job.run().and_then(|_| match job.repository {
             Some(_) => self.compute.points_of(job.vps()?).iter().find(|point| point.id == job.point()),
             None => self.compute.point(job.vps()?, job.point(), job.work.target()?),

@@ -8,9 +8,9 @@ use http::StatusCode;
 use log_format::event::{
     BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, VpsSpec,
 };
-use log_format::ids::{ClusterId, PointId, VpsId};
+use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundCopy, Newcomer, NicRequest, Refused,
+    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, Newcomer, NicRequest, Refused,
     RemoteCommand, SYSTEM, Trusted,
 };
 use projections::plan::manifests::Manifests;
@@ -159,8 +159,8 @@ impl<'a> Found<'a> {
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.
-    fn new_copies(self) -> impl Iterator<Item = (PointId, &'a StoredCopy)> {
-        let is_new = move |id: PointId| {
+    fn new_copies(self) -> impl Iterator<Item = (RecoveryPointId, &'a StoredCopy)> {
+        let is_new = move |id: RecoveryPointId| {
             self.compute.point(self.held.vps, id, self.place).is_none()
                 && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
                 && self.compute.open_jobs().all(|job| job.point() != id && job.second_point() != id)
@@ -230,9 +230,9 @@ impl<'a> Found<'a> {
     }
 
     /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
-    fn copies(self, usual: &VpsSpec, cluster: ClusterId) -> Vec<FoundCopy> {
+    fn copies(self, usual: &VpsSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
         let manifests = Manifests { compute: self.compute, cluster };
-        let found = self.new_copies().map(|(point, StoredCopy { made_at, manifest, .. })| FoundCopy {
+        let found = self.new_copies().map(|(point, StoredCopy { made_at, manifest, .. })| FoundRecoveryPoint {
             vps: self.held.vps,
             point,
             taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
@@ -286,7 +286,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         spec = compute.vps(held.vps).map_or(spec, |vps| vps.profile.clone());
         Found { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
     };
-    for chunk in copies.chunks(FoundCopy::MAX) {
+    for chunk in copies.chunks(FoundRecoveryPoint::MAX) {
         let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
         index =
             part.submit(&app.ports, body(RemoteCommand::AdoptPoints(place.clone(), chunk.to_vec()))).await?;
@@ -307,7 +307,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Counts what the log has made of these copies.
-fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundCopy]) -> HoldingAdopted {
+fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint]) -> HoldingAdopted {
     let mut listed = HoldingAdopted::default();
     for point in copies.iter().filter_map(|copy| compute.point(copy.vps, copy.point, place)) {
         if let SnapshotPurpose::Backup(dataset) = &point.keeper {

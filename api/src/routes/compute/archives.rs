@@ -12,7 +12,7 @@ use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, Arrival, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
-use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
+use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
 use log_format::ids::JobId;
 use projections::decide::{
     CommandBody, ComputeCommand, NewImport, Newcomer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
@@ -80,7 +80,7 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
     export_point(call, point).await
 }
 
-async fn export_point(mut call: Call, point: Point) -> Result<Response, ApiError> {
+async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
     let visit = ServerAccess::new(&mut call, point.vps, point.profile.partition.clone(), point.place.host)?;
     let manifest = {
         let (cluster, views) = (visit.app.ports.engines.cluster(), visit.app.ports.reads.views());

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
-use log_format::event::{Dataset, Point, PoolRef, Privilege, Retention, SnapshotPurpose};
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::event::{Dataset, RecoveryPoint, PoolRef, Privilege, Retention, SnapshotPurpose};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -150,7 +150,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         // A name refers to the existing server of that name. If there is none, it refers to deleted
         // servers of that name, since backups outlive their server.
         let living = vps.as_deref().and_then(|typed| views.compute.vps(super::find_vps(views, rights, typed).ok()?));
-        let is_meant = |point: &Point, typed: &String| match living {
+        let is_meant = |point: &RecoveryPoint, typed: &String| match living {
             Some(living) => views.compute.belongs_to(point, living),
             None => views.compute.is_of_deleted_server_named(point, typed) || VpsId::parse(typed) == Some(point.vps),
         };
@@ -163,7 +163,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     })?)
 }
 
-async fn point_from_path(call: &mut Call) -> Result<PointId, ApiError> {
+async fn point_from_path(call: &mut Call) -> Result<RecoveryPointId, ApiError> {
     call.catch_up_with_log().await;
     find_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("point"))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
-use log_format::event::{GuestAccess, Point, Privilege, Problem, ProblemCode};
+use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, Refused, SYSTEM};
 
@@ -108,7 +108,7 @@ impl ServerAccess {
     }
 
     /// What opens the repository that holds a backup; `None`: a pool holds it.
-    pub(super) async fn repository_of(&self, point: &Point) -> Result<Option<RepositoryAccess>, ApiError> {
+    pub(super) async fn repository_of(&self, point: &RecoveryPoint) -> Result<Option<RepositoryAccess>, ApiError> {
         let dataset = self.app.ports.reads.views().compute.repository_of(point).cloned();
         let Some(dataset) = dataset else { return Ok(None) };
         self.app.ports.engines.repository_access(dataset).await.map(Some).map_err(api_error)

@@ -15,7 +15,7 @@ use engine_protocol::session::{Frame, GuestPath, MAX_BODY, Replaced, SessionRequ
 use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
-use log_format::event::{GuestAccess, Point, Privilege, Problem, SnapshotPurpose};
+use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, SnapshotPurpose};
 use log_format::ids::VpsId;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use projections::decide::{Refused, Rights};
@@ -167,14 +167,14 @@ pub(super) fn readable_point(
     rights: &Rights,
     server: &str,
     typed: &str,
-) -> Result<Point, ApiError> {
+) -> Result<RecoveryPoint, ApiError> {
     let living = find_vps(views, rights, server).ok().and_then(|id| views.compute.vps(id));
     let id = match living.map(|vps| find_point_of(views, vps.id, typed)) {
         Some(Ok(id)) => id,
         Some(Err(_)) | None => find_point(views, rights, typed)
             .map_err(|_| Refused::NotFound("snapshot, recovery point or backup", typed.to_owned()))?,
     };
-    let is_of_server = |point: &&Point| match living {
+    let is_of_server = |point: &&RecoveryPoint| match living {
         Some(vps) => views.compute.belongs_to(point, vps),
         None => {
             views.compute.is_of_deleted_server_named(point, server) || VpsId::parse(server) == Some(point.vps)

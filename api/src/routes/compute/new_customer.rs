@@ -12,7 +12,7 @@ use api_types::compute::{
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTo, CopyEvery, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source, UserCreated,
+    BackupTarget, ReplicationInterval, LoginMailOrdered, PartitionCreated, Privilege, Profile, Source, UserCreated,
     VpsOption,
 };
 use log_format::ids::{LogIndex, UserId, VpsId};
@@ -192,7 +192,7 @@ async fn server_command(
     };
     let sealed = seal_setup(call, &setup).await?;
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
-    let off = [VpsOption::CopyEvery(CopyEvery::Off), VpsOption::Backup(BackupTo::Off)];
+    let off = [VpsOption::CopyEvery(ReplicationInterval::Off), VpsOption::Backup(BackupTarget::Off)];
     let command = ComputeCommand::create(
         new,
         off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),

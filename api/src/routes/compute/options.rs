@@ -2,7 +2,7 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTo, CopyEvery, Country, CpuModel,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, CpuModel,
     Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, VpsOption,
 };
 use projections::decide::quoted;
@@ -94,7 +94,7 @@ impl TypedSafety {
         let options = [
             self.copy_every.as_deref().map(parse_copy_every).transpose()?.map(VpsOption::CopyEvery),
             self.failover.map(failover).transpose()?.map(VpsOption::Failover),
-            self.backup.as_deref().map(BackupTo::parse).map(VpsOption::Backup),
+            self.backup.as_deref().map(BackupTarget::parse).map(VpsOption::Backup),
             others("apart_from", self.apart_from)?.map(VpsOption::ApartFrom),
             others("together_with", self.together_with)?.map(VpsOption::TogetherWith),
         ];
@@ -139,9 +139,9 @@ fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
     )
 }
 
-pub(super) fn parse_copy_every(typed: &str) -> Result<CopyEvery, ApiError> {
+pub(super) fn parse_copy_every(typed: &str) -> Result<ReplicationInterval, ApiError> {
     let advice = || format!("{} is not a valid interval; use a time such as 5m or 1h, or off", quoted(typed));
-    CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
+    ReplicationInterval::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 
 pub(super) fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {

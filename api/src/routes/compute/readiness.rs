@@ -3,7 +3,7 @@
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
 use futures_util::future::{join, join_all};
 use http::StatusCode;
-use log_format::event::{BackupTo, CopyEvery, FailoverMode, Privilege};
+use log_format::event::{BackupTarget, ReplicationInterval, FailoverMode, Privilege};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{
     CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
@@ -53,14 +53,14 @@ fn parse_change(
     let cycle = |typed: &str| {
         let advice =
             || format!("{} is not a valid interval; use a time up to 45d, such as 7d, or off", quoted(typed));
-        CopyEvery::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
+        ReplicationInterval::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
     };
     Ok(DefaultsChange {
         copy_every: copy_every.as_deref().map(parse_copy_every).transpose()?,
         failover: failover
             .map(|typed| parse_choice("failover", typed.as_str(), &modes, FailoverMode::name))
             .transpose()?,
-        backup: backup.as_deref().map(BackupTo::parse),
+        backup: backup.as_deref().map(BackupTarget::parse),
         restore_test_every: prove_every.as_deref().map(cycle).transpose()?,
     })
 }

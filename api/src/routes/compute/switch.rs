@@ -1,8 +1,8 @@
 //! Routes that list a server's recovery points, test-boot one, and move the server to another host.
 
 use api_types::compute::{PostVpsMove, PostVpsTakeover, PostVpsTarget, PostWhenIdle};
-use log_format::event::{Point, PoolRef, Privilege, SnapshotPurpose};
-use log_format::ids::{HostId, PointId};
+use log_format::event::{RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
+use log_format::ids::{HostId, RecoveryPointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Vps};
 use warp::reply::Response;
 
@@ -32,7 +32,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             (ComputeView::new(views, now), find_vps(views, call.rights()?, call.path_value("vps"))?);
         // What a deleted server has left behind is looked for under the name of its restored self.
         let own = views.compute.vps(vps);
-        let is_inherited = |point: &&Point| {
+        let is_inherited = |point: &&RecoveryPoint| {
             point.vps != vps
                 && point.keeper == SnapshotPurpose::Diverged
                 && own.is_some_and(|own| views.compute.belongs_to(point, own))
@@ -45,7 +45,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             .chain(views.compute.points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
-            paginate((&call.pages, shown), (points, page), |point: &&log_format::event::Point| {
+            paginate((&call.pages, shown), (points, page), |point: &&log_format::event::RecoveryPoint| {
                 (point.vps, point.id, point.place.host, point.place.pool.clone())
             })
             .map(|point| shown.point(point)),
@@ -106,7 +106,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
 pub(super) fn takeover_target(
     compute: &Compute,
     vps: &Vps,
-    point: Option<PointId>,
+    point: Option<RecoveryPointId>,
 ) -> Result<HostId, ApiError> {
     let chosen = match point {
         Some(id) => compute.replicas(vps).find(|point| point.id == id).map(Into::into),

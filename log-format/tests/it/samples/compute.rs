@@ -5,7 +5,7 @@ mod safety;
 
 use log_format::event::*;
 use log_format::ids::{
-    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, PointId, RunId, SecretId, UserId, VpsId,
+    BatchId, ClusterId, Epoch, HostId, ImageId, JobId, PairingId, RecoveryPointId, RunId, SecretId, UserId, VpsId,
 };
 use log_format::time::Timestamp;
 
@@ -13,7 +13,7 @@ use self::safety::{batches, certificates, fencing, pool_care, sequences, shared_
 
 const VPS: VpsId = VpsId::new([0xe1; 16]);
 const JOB: JobId = JobId::new([0xe2; 16]);
-const POINT: PointId = PointId::new([0xe3; 16]);
+const POINT: RecoveryPointId = RecoveryPointId::new([0xe3; 16]);
 const RUN: RunId = RunId::new([0xe4; 16]);
 const MAC: Mac = Mac([2, 0xab, 0xcd, 0, 0, 1]);
 const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
@@ -104,7 +104,7 @@ fn wide_specs() -> Vec<Event> {
     let (keeper, profile) = (SnapshotPurpose::Diverged, wide.clone());
     let with_cards = [
         VpsChanged { vps: VPS, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
-        PointKept { point: Point { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
+        RecoveryPointKept { point: RecoveryPoint { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
             .into(),
         VpsAdded { vps: VPS, profile: wide, place: place(1), is_on: true }.into(),
     ];
@@ -278,9 +278,9 @@ fn findings() -> Vec<Event> {
     let others = [
         JobPlanned { job: JOB, steps, cause: Some(problem.clone()) }.into(),
         NetworkClassified { network: network(), is_own: true }.into(),
-        PointLost { subject: subject(), point: POINT, place: place(2), keeper: keeper(), taken_at: AT }
+        RecoveryPointLost { subject: subject(), point: POINT, place: place(2), keeper: keeper(), taken_at: AT }
             .into(),
-        PointMeasured { point: POINT, bytes: 541 << 20 }.into(),
+        RecoveryPointMeasured { point: POINT, bytes: 541 << 20 }.into(),
         RecoveryPointTested { subject: subject(), point: POINT, host, keeper: keeper(), problem: Some(problem) }
             .into(),
         SlotsReset { schedule: "offsite".to_owned(), after: AT, first: Some(AT) }.into(),

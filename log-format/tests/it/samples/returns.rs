@@ -1,7 +1,7 @@
 //! The events about what comes back: servers, customers and hosts.
 
 use log_format::event::*;
-use log_format::ids::{BatchId, ChapterNumber, Epoch, HostId, JobId, PointId, SecretId, UserId};
+use log_format::ids::{BatchId, ChapterNumber, Epoch, HostId, JobId, RecoveryPointId, SecretId, UserId};
 use log_format::time::Timestamp;
 
 use super::compute::{place, profile, subject};
@@ -9,7 +9,7 @@ use super::compute::{place, profile, subject};
 const AT: Timestamp = Timestamp::from_seconds(1_767_323_045);
 
 pub(super) fn events() -> Vec<Event> {
-    let (id, acme, host) = (PointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
+    let (id, acme, host) = (RecoveryPointId::new([0xe3; 16]), || "acme".to_owned(), HostId::new(4));
     let plain = profile(BackupExclusion::Never);
     let profile =
         Profile { email: "ann@example.org".to_owned(), partitions: vec![acme()], ..Profile::default() };

@@ -18,12 +18,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BackupTo, BridgeState, Capacity, Condition, CopyEvery, Dataset, EngineKind,
+    AddressSpan, BackupExclusion, BackupTarget, BridgeState, Capacity, Condition, ReplicationInterval, Dataset, EngineKind,
     FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer,
     LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
     PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, VpsNetwork, VpsOption,
 };
-use log_format::ids::{HostId, JobId, PointId, RunId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +35,7 @@ pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, Usa
 pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
-    FoundCopy, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
+    FoundRecoveryPoint, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
     SourceChange, ToldServer, Trusted,
 };
 pub use self::routing::{NewRouting, RoutingCommand};
@@ -219,13 +219,13 @@ pub enum IdleWork {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct DefaultsChange {
     /// How often servers are copied to another host.
-    pub copy_every: Option<CopyEvery>,
+    pub copy_every: Option<ReplicationInterval>,
     /// Who takes a server over when its host is down.
     pub failover: Option<FailoverMode>,
     /// Where servers are backed up.
-    pub backup: Option<BackupTo>,
+    pub backup: Option<BackupTarget>,
     /// How often their backups are proven.
-    pub restore_test_every: Option<CopyEvery>,
+    pub restore_test_every: Option<ReplicationInterval>,
 }
 
 /// What a host has found or done in a routine copy.
@@ -285,10 +285,10 @@ pub enum Report {
         /// The pool's name.
         pool: String,
         /// The missing snapshots.
-        points: Vec<PointId>,
+        points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
-    Measured(VpsId, PointId, u64),
+    Measured(VpsId, RecoveryPointId, u64),
     /// The memory of the reporting host, and the room in its pools.
     Capacity(Capacity),
     /// The kinds of packets that the filters of the reporting host's servers have met.
@@ -402,7 +402,7 @@ pub enum ComputeCommand {
     /// Make a virtual server from a backup or a recovery point, on the host that has it.
     Restore {
         /// The backup or recovery point to restore.
-        point: PointId,
+        point: RecoveryPointId,
         /// The restored server's name; `None`: the original's name.
         name: Option<String>,
         /// The restored server's primary network card; `None`: it gets no network.
@@ -427,7 +427,7 @@ pub enum ComputeCommand {
         /// The host that holds the recovery point and takes the server over.
         to: HostId,
         /// The recovery point; `None`: the newest.
-        point: Option<PointId>,
+        point: Option<RecoveryPointId>,
         /// Whether the administrator confirms that the server's current host is switched off.
         is_forced: bool,
         /// The administrator's reason for the takeover.
@@ -436,9 +436,9 @@ pub enum ComputeCommand {
     /// Test-boot a server's newest recovery point on this host, without a network.
     RestoreTestOnHost(VpsId, HostId),
     /// Test-boot a backup or a recovery point, without a network.
-    RestoreTest(PointId),
+    RestoreTest(RecoveryPointId),
     /// Remove a backup or a recovery point from every pool that has it.
-    RemovePoint(PointId),
+    RemovePoint(RecoveryPointId),
     /// Undo a job that has not ended.
     Cancel(JobId),
     /// Add or change a schedule.
@@ -468,7 +468,7 @@ pub enum ComputeCommand {
     /// Remove a virtual server's snapshot with this label.
     RemoveSnapshot(VpsId, String),
     /// Give the server of this snapshot, recovery point or backup the data that it had then.
-    Rollback(PointId),
+    Rollback(RecoveryPointId),
     /// Add an image.
     AddImage(NewImage),
     /// Choose the partitions that may use the image with this name.

@@ -1,9 +1,9 @@
 //! Names the volumes and snapshots that hosts must remove.
 
-use log_format::event::{Leftover, LeftoverKind, Point, PoolRef};
+use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef};
 use log_format::ids::VpsId;
 
-pub(super) fn snapshot(point: &Point) -> Leftover {
+pub(super) fn snapshot(point: &RecoveryPoint) -> Leftover {
     leftover_in(&point.place, point.vps, LeftoverKind::Snapshot(point.id))
 }
 

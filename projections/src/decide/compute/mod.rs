@@ -25,7 +25,7 @@ pub use command::{
     Trusted, UsageReport,
 };
 pub use command::{
-    ComputeCommand, FoundCopy, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
+    ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
     Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
     SealedSetup, SourceChange, ToldServer, VpsChange,
 };
@@ -72,7 +72,7 @@ pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::batches::Batch;
 pub use state::certificates::{Certificate, CertificateRecord};
 pub use state::copies::RepositoryState;
-pub use state::copies::{RestoreTestResult, PointFacts};
+pub use state::copies::{RestoreTestResult, RecoveryPointFacts};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, Safety};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;

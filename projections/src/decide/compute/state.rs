@@ -32,16 +32,16 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, Opening, PartitionDescribed, PartitionTollsSet, Point, Pool, PoolRef,
+    NetworkPolicy, NetworkServices, Opening, PartitionDescribed, PartitionTollsSet, RecoveryPoint, Pool, PoolRef,
     PoolSite, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
-use log_format::ids::{Epoch, HostId, JobId, Level, PointId, RunId, SecretId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use self::batches::Batch;
 use self::capacity::Capacities;
-use self::copies::{Deleted, History, PointFacts, RepositoryState};
+use self::copies::{Deleted, History, RecoveryPointFacts, RepositoryState};
 use self::defaults::Safety;
 use self::failover::{Drain, HostLeases};
 use self::job::{Job, Run};
@@ -329,11 +329,11 @@ pub struct Compute {
     pub(super) leftovers: BTreeMap<Leftover, Option<JobId>>,
     /// The settings for each volume that a host has yet to keep as data left behind, under the id
     /// that its snapshot gets. They outlast the server.
-    pub(super) abandoned: BTreeMap<PointId, (VpsId, VpsSpec)>,
+    pub(super) abandoned: BTreeMap<RecoveryPointId, (VpsId, VpsSpec)>,
     /// The snapshots of each server, including deleted servers, the oldest first.
-    pub(super) points: BTreeMap<VpsId, Vec<Point>>,
+    pub(super) points: BTreeMap<VpsId, Vec<RecoveryPoint>>,
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
-    pub(super) facts: BTreeMap<PointId, PointFacts>,
+    pub(super) facts: BTreeMap<RecoveryPointId, RecoveryPointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
     /// The datasets that were defined since backups are kept by time. Their retention is meant.
     #[serde(default)]
@@ -535,23 +535,23 @@ impl Compute {
     }
 
     /// The snapshots of a virtual server in all pools, the oldest first.
-    pub fn points_of(&self, vps: VpsId) -> &[Point] {
+    pub fn points_of(&self, vps: VpsId) -> &[RecoveryPoint] {
         self.points.get(&vps).map_or(&[], Vec::as_slice)
     }
 
     /// All snapshots.
-    pub fn points(&self) -> impl Iterator<Item = &Point> {
+    pub fn points(&self) -> impl Iterator<Item = &RecoveryPoint> {
         self.points.values().flatten()
     }
 
     /// A snapshot in one pool.
-    pub fn point(&self, vps: VpsId, id: PointId, place: &PoolRef) -> Option<&Point> {
+    pub fn point(&self, vps: VpsId, id: RecoveryPointId, place: &PoolRef) -> Option<&RecoveryPoint> {
         self.points_of(vps).iter().find(|point| point.id == id && point.place == *place)
     }
 
     /// The recovery points from which another host can take a server over, the oldest first.
-    pub fn replicas<'a>(&'a self, vps: &'a Vps) -> impl DoubleEndedIterator<Item = &'a Point> {
-        let is_elsewhere = |point: &&Point| point.place.host != vps.place.host;
+    pub fn replicas<'a>(&'a self, vps: &'a Vps) -> impl DoubleEndedIterator<Item = &'a RecoveryPoint> {
+        let is_elsewhere = |point: &&RecoveryPoint| point.place.host != vps.place.host;
         self.points_of(vps.id)
             .iter()
             .filter(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)))

@@ -1,7 +1,7 @@
 //! Validates the names, paths and numbers in commands about virtual servers.
 
 use engine_protocol::bytes_in_words;
-use log_format::event::{CopyEvery, OwnRules};
+use log_format::event::{ReplicationInterval, OwnRules};
 
 use crate::decide::Refused;
 
@@ -88,6 +88,6 @@ pub(super) const NO_CYCLE: &str =
     "is not a valid interval; use 1h, 2h, 4h, 6h, 8h, 12h or 24h, or 1m, 5m, 15m or 30m";
 
 pub(super) fn check_cycle(field: &'static str, minutes: u16) -> Result<(), Refused> {
-    let shown = || CopyEvery::Minutes(minutes).to_string();
+    let shown = || ReplicationInterval::Minutes(minutes).to_string();
     if CYCLES.contains(&minutes) { Ok(()) } else { Err(Refused::invalid(field, &shown(), NO_CYCLE)) }
 }

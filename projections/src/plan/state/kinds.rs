@@ -244,9 +244,9 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::UpdateDefined => Keeping::Not("it is about work on the lost hosts"),
         Kind::LeftoversNoted
         | Kind::LeftoverRemoved
-        | Kind::PointKept
-        | Kind::PointLost
-        | Kind::PointMeasured
+        | Kind::RecoveryPointKept
+        | Kind::RecoveryPointLost
+        | Kind::RecoveryPointMeasured
         | Kind::RecoveryPointTested
         | Kind::SpentPointsRemoved
         | Kind::ImageDefined

@@ -29,7 +29,7 @@ impl Cluster {
         cluster.create(NewVps { host: Some(TWO), ..new("second") });
         cluster.create(NewVps { host: Some(THREE), ..new("third") });
         cluster.grant(backups(last(2), false)[0].clone());
-        let backup = Some(BackupTo::Dataset("vault".to_owned()));
+        let backup = Some(BackupTarget::Dataset("vault".to_owned()));
         cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }));
         cluster.settle_copies();
         cluster

@@ -10,7 +10,7 @@ use projections::decide::{NetworkOffer, PartitionCommand, ServiceReport, TestCal
 use super::*;
 
 const VPS: VpsId = VpsId::new([1; 16]);
-const POINT: PointId = PointId::new([2; 16]);
+const POINT: RecoveryPointId = RecoveryPointId::new([2; 16]);
 const JOB: JobId = JobId::new([3; 16]);
 /// Forms that only keep their position, and so have no sample.
 const RETIRED_COMMANDS: usize = 1;
@@ -413,10 +413,10 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::SetBillingZone(text("UTC")),
             ComputeCommand::CreateAnywhere(new("a"), Vec::new(), None),
             ComputeCommand::SetDefaults(DefaultsChange {
-                restore_test_every: Some(CopyEvery::Off),
-                copy_every: Some(CopyEvery::Minutes(5)),
+                restore_test_every: Some(ReplicationInterval::Off),
+                copy_every: Some(ReplicationInterval::Minutes(5)),
                 failover: Some(FailoverMode::Automatic),
-                backup: Some(BackupTo::Off),
+                backup: Some(BackupTarget::Off),
             }),
             ComputeCommand::Replicate(VPS),
             ComputeCommand::BackUp(VPS),

@@ -11,7 +11,7 @@ impl Cluster {
         self.state().plan(name).unwrap().runs.back().unwrap()
     }
 
-    pub(super) fn points(&self, host: HostId) -> Vec<PointId> {
+    pub(super) fn points(&self, host: HostId) -> Vec<RecoveryPointId> {
         self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
     }
 

@@ -7,10 +7,10 @@ use super::*;
 /// A cluster's first defaults, with all off. What they do not name would get the safe value.
 pub(super) fn all_off() -> DefaultsChange {
     DefaultsChange {
-        copy_every: Some(CopyEvery::Off),
+        copy_every: Some(ReplicationInterval::Off),
         failover: Some(FailoverMode::Manual),
         backup: None,
-        restore_test_every: Some(CopyEvery::Off),
+        restore_test_every: Some(ReplicationInterval::Off),
     }
 }
 
@@ -18,7 +18,7 @@ impl Cluster {
     /// Sets the copies and the failover of a new cluster, and makes the first copies.
     pub(super) fn choose_safe_defaults(&mut self) {
         [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
-        let (copy_every, failover) = (Some(CopyEvery::Default), Some(FailoverMode::Automatic));
+        let (copy_every, failover) = (Some(ReplicationInterval::Default), Some(FailoverMode::Automatic));
         self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, ..all_off() }));
         self.settle_copies();
     }
@@ -52,7 +52,7 @@ impl Cluster {
         assert_eq!(self.state().routines().count(), 1);
     }
 
-    fn replicas_of(&self, name: &str) -> Vec<Point> {
+    fn replicas_of(&self, name: &str) -> Vec<RecoveryPoint> {
         self.state().replicas(self.vps(name)).cloned().collect()
     }
 }
@@ -165,7 +165,7 @@ fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_awa
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.settle_copies();
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
-    cluster.grant(set_option(cluster.pbx, VpsOption::CopyEvery(CopyEvery::Off)));
+    cluster.grant(set_option(cluster.pbx, VpsOption::CopyEvery(ReplicationInterval::Off)));
     cluster.settle_copies();
     let keepers = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.keeper));
     assert_eq!(keepers, [SnapshotPurpose::Replica("geo".to_owned())]);
@@ -194,7 +194,7 @@ fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forc
 fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
     let mut cluster = Cluster::safe();
     let change =
-        DefaultsChange { backup: Some(BackupTo::Dataset("vault".to_owned())), ..DefaultsChange::default() };
+        DefaultsChange { backup: Some(BackupTarget::Dataset("vault".to_owned())), ..DefaultsChange::default() };
     cluster.refuse(ComputeCommand::SetDefaults(change.clone()), "invalid_value", "is no dataset");
     cluster.refuse(ComputeCommand::BackUp(cluster.pbx), "no_job", "--backup DATASET");
     cluster.grant(backups(last(2), false)[0].clone());

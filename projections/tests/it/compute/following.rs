@@ -16,7 +16,7 @@ impl Cluster {
 
     /// Starts the one copy that is due before the job's next time. Returns its target and base.
     #[track_caller]
-    fn start_copy(&mut self) -> (HostId, Option<PointId>) {
+    fn start_copy(&mut self) -> (HostId, Option<RecoveryPointId>) {
         assert!(self.state().may_be_due(self.world.now));
         assert_eq!(self.start_due().len(), 1);
         self.work_until(Some(Step::Send));

@@ -73,7 +73,7 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
     assert_eq!((cluster.vps("theirs").id, cluster.vps("theirs").epoch), (STRANGER, Epoch::new(5)));
     assert_eq!(cluster.ask_remote(adopt).unwrap_err().code(), "already_exists");
 
-    let labelled = |point| FoundCopy { label: Some("before".to_owned()), ..found(9, point, &new.spec) };
+    let labelled = |point| FoundRecoveryPoint { label: Some("before".to_owned()), ..found(9, point, &new.spec) };
     let copies =
         RemoteCommand::AdoptPoints(main_pool(TWO), vec![labelled(1), labelled(2), found(8, 3, &new.spec)]);
     cluster.ask_remote(copies.clone()).unwrap();

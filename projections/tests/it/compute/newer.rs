@@ -6,7 +6,7 @@ use super::*;
 
 impl Cluster {
     /// The snapshot from which the second host makes its volume.
-    fn origin_of_volume(&self) -> Option<PointId> {
+    fn origin_of_volume(&self) -> Option<RecoveryPointId> {
         self.actions(TWO).into_iter().find_map(|action| {
             let Action::Request(EngineRequest::MakeVolume { contents, .. }, _) = action else { return None };
             let Contents::Point { point, .. } = contents else { return None };
@@ -14,15 +14,15 @@ impl Cluster {
         })
     }
 
-    fn left_behind(&self) -> Vec<PointId> {
+    fn left_behind(&self) -> Vec<RecoveryPointId> {
         self.state().points().filter(|point| self.state().is_unseen(point)).map(|point| point.id).collect()
     }
 
-    fn lose_bases(&mut self, points: &[PointId]) {
+    fn lose_bases(&mut self, points: &[RecoveryPointId]) {
         self.report(ONE, Report::Lost { vps: self.pbx, pool: "main".to_owned(), points: points.to_vec() });
     }
 
-    fn copied_twice() -> (Self, [PointId; 2]) {
+    fn copied_twice() -> (Self, [RecoveryPointId; 2]) {
         let mut cluster = Self::new();
         cluster.replicate();
         cluster.run("geo");

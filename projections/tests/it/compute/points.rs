@@ -34,12 +34,12 @@ impl Cluster {
         checks.map(|check| check.problem.is_none()).collect()
     }
 
-    fn lose_points(&mut self, host: HostId, points: &[PointId]) -> Vec<Event> {
+    fn lose_points(&mut self, host: HostId, points: &[RecoveryPointId]) -> Vec<Event> {
         self.report(host, Report::Lost { vps: self.pbx, pool: "main".to_owned(), points: points.to_vec() })
     }
 
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
-    fn list_pbx(&mut self) -> PointId {
+    fn list_pbx(&mut self) -> RecoveryPointId {
         let selection = Selection::Listed(vec![self.pbx]);
         let [dataset, ComputeCommand::DefineSchedule(ScheduleDefinition { schedule: nightly, .. })] =
             backups(last(3), false)
@@ -57,7 +57,7 @@ impl Cluster {
         self.job().point()
     }
 
-    fn restore_as(&mut self, point: PointId, name: &str, card: Option<NicRequest>) {
+    fn restore_as(&mut self, point: RecoveryPointId, name: &str, card: Option<NicRequest>) {
         self.complete(ComputeCommand::Restore {
             with_trunks: false,
             point,

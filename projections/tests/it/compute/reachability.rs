@@ -13,7 +13,7 @@ const BOTH: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
 
 impl Cluster {
     /// pbx has a forward and a name, and a backup from before both.
-    fn reachable() -> (Self, PointId) {
+    fn reachable() -> (Self, RecoveryPointId) {
         let mut cluster = Self::new();
         let point = cluster.back_pbx_up();
         cluster.forward_pbx(None);
@@ -21,14 +21,14 @@ impl Cluster {
         (cluster, point)
     }
 
-    pub(super) fn back_pbx_up(&mut self) -> PointId {
+    pub(super) fn back_pbx_up(&mut self) -> RecoveryPointId {
         backups(last(1), false).into_iter().for_each(|command| _ = self.grant(command));
         let job = self.state().plans().next().unwrap().schedule.name.clone();
         self.run(&job);
         self.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_))).unwrap().id
     }
 
-    pub(super) fn restore_named(&mut self, point: PointId, name: &str) {
+    pub(super) fn restore_named(&mut self, point: RecoveryPointId, name: &str) {
         let (name, card) = (Some(name.to_owned()), Some(NicRequest::default()));
         self.complete(ComputeCommand::Restore { point, name, card, with_trunks: false });
     }

@@ -30,14 +30,14 @@ impl Cluster {
 #[test]
 fn each_gap_names_the_command_that_closes_it() {
     let mut cluster = Cluster::new();
-    cluster.expect_gap(GapKind::NotCopied, "readiness defaults --copy-every 5m --failover automatic");
+    cluster.expect_gap(GapKind::NotReplicated, "readiness defaults --copy-every 5m --failover automatic");
     cluster.choose_safe_defaults();
     assert_eq!(cluster.gaps(), []);
     cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
     cluster.expect_gap(GapKind::Manual, "server set pbx --failover automatic");
     cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Automatic)));
     cluster.world.pass(2 * 3_600);
-    cluster.expect_gap(GapKind::OldCopy, "server copy pbx");
+    cluster.expect_gap(GapKind::OldReplica, "server copy pbx");
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);

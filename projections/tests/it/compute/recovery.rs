@@ -408,7 +408,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     let mut new = lost.recovered();
     assert!(!new.state().plan("geo").unwrap().schedule.is_enabled, "its target is lost");
     let backups =
-        (1..=3).map(|point| FoundCopy { vps: lost.pbx, ..found(0, point, &lost.vps("pbx").profile) });
+        (1..=3).map(|point| FoundRecoveryPoint { vps: lost.pbx, ..found(0, point, &lost.vps("pbx").profile) });
     new.learn(RemoteReport::Found("vault".to_owned(), backups.collect())).unwrap();
     for days in [1, 30, 400] {
         new.world.pass(days * DAY);
@@ -420,7 +420,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     let change = ScheduleDefinition { schedule, is_new: false, awaits_start_time: false, failover: None };
     new.grant(ComputeCommand::DefineSchedule(change));
     new.complete(ComputeCommand::Restore {
-        point: PointId::new([3; 16]),
+        point: RecoveryPointId::new([3; 16]),
         name: None,
         card: Some(NicRequest::default()),
         with_trunks: false,

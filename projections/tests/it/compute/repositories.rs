@@ -44,7 +44,7 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.due();
     cluster.work_until(None);
     assert!(cluster.state().repository("vault").unwrap().expired.contains_key(&first.id));
-    let copy = FoundCopy { vps: first.vps, point: first.id, ..found(0, 0, &first.profile) };
+    let copy = FoundRecoveryPoint { vps: first.vps, point: first.id, ..found(0, 0, &first.profile) };
     assert_eq!(cluster.learn(RemoteReport::Found("vault".to_owned(), vec![copy])).unwrap(), []);
 
     cluster.pass_until(179);
@@ -136,8 +136,8 @@ fn the_list_of_backups_follows_the_repository() {
     cluster
         .learn(RemoteReport::Found("vault".to_owned(), vec![found(9, 1, &spec), found(9, 2, &unusable)]))
         .unwrap();
-    assert_eq!(Vec::from_iter(cluster.state().points().map(|point| point.id)), [PointId::new([1; 16])]);
-    cluster.learn(RemoteReport::Missing("vault".to_owned(), vec![PointId::new([1; 16])])).unwrap();
+    assert_eq!(Vec::from_iter(cluster.state().points().map(|point| point.id)), [RecoveryPointId::new([1; 16])]);
+    cluster.learn(RemoteReport::Missing("vault".to_owned(), vec![RecoveryPointId::new([1; 16])])).unwrap();
     assert_eq!(cluster.state().points().count(), 0);
 }
 
@@ -180,7 +180,7 @@ impl Cluster {
         let mut cluster = with_repository();
         cluster.run("nightly");
 
-        let prove_every = CopyEvery::parse("7d");
+        let prove_every = ReplicationInterval::parse("7d");
         cluster
             .grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..super::defaults::all_off() }));
         cluster
@@ -248,7 +248,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
 fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     let mut cluster = Cluster::new();
     cluster.complete(ComputeCommand::Remote(vault()));
-    let backup = Some(BackupTo::Dataset("vault".to_owned()));
+    let backup = Some(BackupTarget::Dataset("vault".to_owned()));
     cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..super::defaults::all_off() }));
     cluster.settle_copies();
     let after = Notifications { time_zone: "Asia/Tokyo".to_owned(), ..Notifications::default() };
@@ -276,7 +276,7 @@ fn a_cluster_without_defaults_proves_nothing() {
 #[test]
 fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
     let mut cluster = Cluster::with_restore_tests();
-    let prove_every = CopyEvery::parse("1m");
+    let prove_every = ReplicationInterval::parse("1m");
     cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..Default::default() }));
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
@@ -317,7 +317,7 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
     };
     let (first, second) = (run(&mut cluster), run(&mut cluster));
     cluster.examine(true, None);
-    let copy = FoundCopy {
+    let copy = FoundRecoveryPoint {
         vps: first.vps,
         point: first.id,
         taken_at: first.taken_at,

@@ -50,7 +50,7 @@ impl Cluster {
     }
 
     /// The source's server is a twin of `pbx`, at 192.0.2.77 in the network `voice`.
-    pub(super) fn copy_of_source(&self, point: u8) -> FoundCopy {
+    pub(super) fn copy_of_source(&self, point: u8) -> FoundRecoveryPoint {
         let mut spec = self.vps("pbx").profile.clone();
         spec.nics[0].mac = mac(7);
         spec.nics[0].addresses =
@@ -58,7 +58,7 @@ impl Cluster {
         found(9, point, &spec)
     }
 
-    pub(super) fn offer(&mut self, copy: &FoundCopy) -> Result<Vec<Event>, Rejection> {
+    pub(super) fn offer(&mut self, copy: &FoundRecoveryPoint) -> Result<Vec<Event>, Rejection> {
         self.learn(RemoteReport::Offered {
             site: name(),
             copy: Box::new(copy.clone()),
@@ -88,7 +88,7 @@ impl Cluster {
     }
 
     /// Stops the source's server, and takes its last snapshot.
-    fn give_last_snapshot(&mut self, point: PointId) {
+    fn give_last_snapshot(&mut self, point: RecoveryPointId) {
         let wanted = RemoteReport::SnapshotWanted { site: name(), vps: THEIRS, point, is_last: true };
         self.learn(wanted.clone()).unwrap();
         assert_eq!(self.learn(wanted.clone()).unwrap(), [], "it has not stopped yet");
@@ -173,7 +173,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     let own_point = site.state().points().next().unwrap().id;
     let copy = site.copy_of_source(1);
     for stolen in
-        [FoundCopy { vps: site.pbx, ..copy.clone() }, FoundCopy { point: own_point, ..copy.clone() }]
+        [FoundRecoveryPoint { vps: site.pbx, ..copy.clone() }, FoundRecoveryPoint { point: own_point, ..copy.clone() }]
     {
         assert_eq!(site.offer(&stolen).unwrap_err().code(), "already_exists");
     }
@@ -182,7 +182,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     let wanted = RemoteReport::SnapshotWanted {
         site: name(),
         vps: site.pbx,
-        point: PointId::new([1; 16]),
+        point: RecoveryPointId::new([1; 16]),
         is_last: true,
     };
     assert!(site.learn(wanted).is_err() && site.vps("pbx").is_on);
@@ -204,20 +204,20 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
 
 #[test]
 fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
-    let (mut site, last) = (Cluster::serving(), PointId::new([2; 16]));
-    let status = |open: &[VpsId], done: &[(VpsId, PointId)]| RemoteReport::Failbacks {
+    let (mut site, last) = (Cluster::serving(), RecoveryPointId::new([2; 16]));
+    let status = |open: &[VpsId], done: &[(VpsId, RecoveryPointId)]| RemoteReport::Failbacks {
         site: name(),
         open: open.to_vec(),
         done: done.to_vec(),
     };
     site.give_last_snapshot(last);
     assert_eq!(site.learn(status(&[THEIRS], &[])).unwrap(), []);
-    site.learn(status(&[], &[(THEIRS, PointId::new([1; 16]))])).unwrap();
+    site.learn(status(&[], &[(THEIRS, RecoveryPointId::new([1; 16]))])).unwrap();
     assert!(site.vps("pbx-other").is_on, "a failback that is given up starts it again");
     site.learn(status(&[], &[(THEIRS, last)])).unwrap();
     assert!(site.vps("pbx-other").is_on, "it has run since that snapshot");
 
-    let newer = PointId::new([3; 16]);
+    let newer = RecoveryPointId::new([3; 16]);
     site.give_last_snapshot(newer);
     site.learn(status(&[], &[(THEIRS, newer)])).unwrap();
     site.work_until(None);

@@ -5,13 +5,13 @@ use engine_protocol::EngineRequest;
 use super::*;
 
 impl Cluster {
-    fn snapshot(&mut self, label: &str) -> PointId {
+    fn snapshot(&mut self, label: &str) -> RecoveryPointId {
         self.complete(ComputeCommand::Snapshot(self.pbx, label.to_owned()));
         self.state().labelled(self.pbx, label).unwrap().id
     }
 
     /// The point and the epoch with which the first host is to replace the volume.
-    fn replacement(&self) -> (PointId, Epoch) {
+    fn replacement(&self) -> (RecoveryPointId, Epoch) {
         let found = self.actions(ONE).into_iter().find_map(|action| {
             let Action::Request(EngineRequest::ReplaceVolume { fence, point, .. }, _) = action else {
                 return None;

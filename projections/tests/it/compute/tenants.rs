@@ -74,7 +74,7 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     let spec = loose_spec(&cluster);
     let copies = vec![
         found(7, 7, &spec),
-        FoundCopy { taken_at: cluster.world.now.after(Duration::from_secs(1)), ..found(8, 8, &spec) },
+        FoundRecoveryPoint { taken_at: cluster.world.now.after(Duration::from_secs(1)), ..found(8, 8, &spec) },
     ];
     cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints(main_pool(ONE), copies)));
     let owners =
@@ -83,7 +83,7 @@ fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
 
     let restore = |name: &str| {
         let (name, partition) = (Some(name.to_owned()), Some("acme".to_owned()));
-        NewRestore { point: PointId::new([7; 16]), name, card: None, with_trunks: false, partition }
+        NewRestore { point: RecoveryPointId::new([7; 16]), name, card: None, with_trunks: false, partition }
     };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::RestoreInto(restore("b"))));
     cluster.complete(ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(restore("c")))));

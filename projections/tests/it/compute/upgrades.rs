@@ -144,7 +144,7 @@ fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() 
 fn what_a_person_chose_stays() {
     let mut cluster = began_at(15);
     raise(&mut cluster, 17);
-    let off = DefaultsChange { copy_every: Some(CopyEvery::Off), ..DefaultsChange::default() };
+    let off = DefaultsChange { copy_every: Some(ReplicationInterval::Off), ..DefaultsChange::default() };
     cluster.grant(ComputeCommand::SetDefaults(off));
     let majority = RoutingCommand::SetFence("lan".to_owned(), NetworkFence::Majority);
     cluster.grant(ComputeCommand::Routing(majority));

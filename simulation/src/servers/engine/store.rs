@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 
 use super::problem;
 
 /// A snapshot in a pool.
-pub(in crate::servers) type Key = (String, VpsId, PointId);
+pub(in crate::servers) type Key = (String, VpsId, RecoveryPointId);
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::servers) struct Volume {
@@ -37,7 +37,7 @@ impl Store {
         &self,
         pool: &str,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
     ) -> Result<u64, Problem> {
         self.snapshots
             .get(&(pool.to_owned(), vps, point))

@@ -2,8 +2,8 @@
 //! follows the product's `service/volumes.rs` and `service/fences.rs`.
 
 use engine_protocol::{Contents, Fence, VOLUME_IN_THE_WAY};
-use log_format::event::{Point, Problem, ProblemCode};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::event::{RecoveryPoint, Problem, ProblemCode};
+use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 use projections::decide::{Compute, Report, Vps};
 
 use super::store::Volume;
@@ -156,7 +156,7 @@ impl Engine {
         ceph: &mut Ceph,
         fence: Fence,
         pool: &str,
-        point: PointId,
+        point: RecoveryPointId,
     ) -> Result<(), Problem> {
         self.admit(fence)?;
         let found = self.find(ceph, fence.vps)?;
@@ -208,7 +208,7 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn snapshot(&mut self, ceph: &mut Ceph, vps: VpsId, point: PointId) -> Result<(), Problem> {
+    pub(super) fn snapshot(&mut self, ceph: &mut Ceph, vps: VpsId, point: RecoveryPointId) -> Result<(), Problem> {
         let (pool, writes) = self.find(ceph, vps)?.ok_or_else(|| problem(ProblemCode::Missing))?;
         let (defect, store, key) = (self.defect, self.store(ceph, &pool, vps)?, (pool, vps, point));
         if defect != Some(EngineDefect::DroppedComesBack) {
@@ -224,7 +224,7 @@ impl Engine {
         if vps.place.host != self.host || pool == SHARED || self.is_unmounted || !self.is_up() {
             return None;
         }
-        let is_lost = |point: &&Point| {
+        let is_lost = |point: &&RecoveryPoint| {
             point.place == vps.place
                 && compute.repository_of(point).is_none()
                 && self.disk.snapshot(pool, vps.id, point.id).is_err()

@@ -3,7 +3,7 @@
 use log_format::event::{
     Dataset, Destination, FailoverMode, PoolChange, PoolRef, Repository, Retention, Schedule, SnapshotPurpose,
 };
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
 
 use super::Exemption;
@@ -198,7 +198,7 @@ impl World {
         self.take_over_at_site(&name, id, oldest.map(|point| point.id))
     }
 
-    pub(super) fn take_over_at_site(&mut self, words: &str, id: VpsId, point: Option<PointId>) -> Option<()> {
+    pub(super) fn take_over_at_site(&mut self, words: &str, id: VpsId, point: Option<RecoveryPointId>) -> Option<()> {
         let command = ComputeCommand::Remote(RemoteCommand::TakeOver(id, point));
         self.ask(Side::Site, &format!("site takeover main {words}"), command).ok()?;
         self.note_takeover_at_site(id);

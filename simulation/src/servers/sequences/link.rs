@@ -7,7 +7,7 @@ use engine_protocol::{Fence, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
 use log_format::ids::{ClusterId, HostId, JobId, PairingId, SecretId, VpsId};
 use projections::decide::{
-    ComputeCommand, FoundCopy, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
+    ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
 };
 use projections::plan::manifests::{Manifests, found_copy};
 use projections::plan::remote::{RemoteStep, remote_step};
@@ -190,7 +190,7 @@ impl World {
         let (pool, vps) = (&transfer.from_pool, transfer.fence.vps);
         let data = self.source.store(host, pool, vps)?.snapshot(pool, vps, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
-        let (copy, site) = (Box::new(FoundCopy { vps: other_id(copy.vps), ..copy }), SOURCE.to_owned());
+        let (copy, site) = (Box::new(FoundRecoveryPoint { vps: other_id(copy.vps), ..copy }), SOURCE.to_owned());
         self.site
             .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
             .map_err(refused)?;

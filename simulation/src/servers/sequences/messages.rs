@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::RunConfig;
-use log_format::event::{BackupExclusion, Country, HomeCountry, Point, Trunks, VpsOption};
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::event::{BackupExclusion, Country, HomeCountry, RecoveryPoint, Trunks, VpsOption};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{
     Compute, ComputeCommand, NewClone, NewImport, NewRestore, Newcomer, NicRequest, RemoteCommand,
     RemoteReport, Trusted, VpsChange,
@@ -34,7 +34,7 @@ impl World {
 }
 
 /// Whether an alert names a point as data left behind.
-pub(super) fn is_announced(state: &Compute, point: &Point) -> bool {
+pub(super) fn is_announced(state: &Compute, point: &RecoveryPoint) -> bool {
     state.is_unseen(point)
 }
 
@@ -46,7 +46,7 @@ pub(super) fn is_among_all(state: &Compute, id: VpsId) -> bool {
 /// What the question before the removal of a host names.
 #[derive(Default)]
 pub(super) struct Question {
-    pub(super) points: BTreeSet<PointId>,
+    pub(super) points: BTreeSet<RecoveryPointId>,
     pub(super) volumes: BTreeSet<VpsId>,
     /// Datasets, jobs and images.
     pub(super) names: BTreeSet<String>,
@@ -98,7 +98,7 @@ pub(super) fn clone(original: VpsId, name: String, with_trunks: bool) -> Compute
 /// A restore with the options that choose its form. The point's id decides, so that they take no
 /// number from a seed.
 pub(super) fn restore(
-    point: &Point,
+    point: &RecoveryPoint,
     name: String,
     card: Option<NicRequest>,
     with_trunks: bool,

@@ -1,7 +1,7 @@
 //! Rule 6: the last step loses one host for good, and then follows Palisade's advice until every
 //! server runs at the source again.
 
-use log_format::event::{Point, SnapshotPurpose};
+use log_format::event::{RecoveryPoint, SnapshotPurpose};
 use log_format::ids::VpsId;
 use projections::decide::{ComputeCommand, NicRequest, Vps};
 
@@ -111,7 +111,7 @@ impl World {
     fn start_at_home(&mut self, vps: &Vps) -> Option<()> {
         let (server, name) = ((Side::Source, vps.id), &vps.profile.name);
         if self.volume(server, vps.place.host).is_none() {
-            let is_usable = |point: &&Point| {
+            let is_usable = |point: &&RecoveryPoint| {
                 self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
             };
             let point = self.source.state().points_of(vps.id).iter().rfind(is_usable)?.id;
@@ -123,8 +123,8 @@ impl World {
         Some(())
     }
 
-    fn newest_backup(&self, id: VpsId) -> Option<Point> {
-        let is_usable = |point: &&Point| {
+    fn newest_backup(&self, id: VpsId) -> Option<RecoveryPoint> {
+        let is_usable = |point: &&RecoveryPoint| {
             matches!(point.keeper, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
         };
         self.source.state().points_of(id).iter().rfind(is_usable).cloned()

@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer, Mac,
-    Point, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, VpsOption,
+    RecoveryPoint, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, VpsOption,
 };
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{
     BatchCommand, ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM,
     VpsChange,
@@ -115,7 +115,7 @@ impl World {
     pub(super) fn restore_as(
         &mut self,
         side: Side,
-        point: &Point,
+        point: &RecoveryPoint,
         name: String,
         (card, with_trunks): (Option<NicRequest>, bool),
     ) -> Option<Server> {
@@ -391,7 +391,7 @@ impl World {
     pub(super) fn take_over_from(
         &mut self,
         vps: VpsId,
-        (to, point): (HostId, Option<PointId>),
+        (to, point): (HostId, Option<RecoveryPointId>),
         is_forced: bool,
     ) -> Result<(), String> {
         let (server, options) =
@@ -534,6 +534,6 @@ impl World {
     }
 }
 
-pub(super) fn describe(point: &Point) -> String {
+pub(super) fn describe(point: &RecoveryPoint) -> String {
     format!("({} of {} on h{})", point.keeper.name(), point.profile.name, point.place.host)
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::str::FromStr;
 
-use log_format::event::Point;
+use log_format::event::RecoveryPoint;
 use log_format::ids::HostId;
 use projections::decide::Vps;
 
@@ -333,8 +333,8 @@ impl Choice {
         &mut self,
         world: &World,
         side: Side,
-        suits: impl Fn(&Point) -> bool,
-    ) -> Option<Point> {
+        suits: impl Fn(&RecoveryPoint) -> bool,
+    ) -> Option<RecoveryPoint> {
         let is_any = self.chance(200) || !world.state(side).points().any(&suits);
         let all = world.state(side).points().filter(|point| is_any || suits(point));
         let kind = self.among(all, |point| (point.profile.name.clone(), point.keeper.name()))?;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::Manifest;
-use log_format::event::{PartitionCreated, Point};
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::event::{PartitionCreated, RecoveryPoint};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{CommandBody, Compute, ComputeCommand, Vps};
 
 use super::cluster::{Cluster, Power};
@@ -52,7 +52,7 @@ pub(super) struct World {
     pub(super) source: Cluster,
     pub(super) site: Cluster,
     pub(super) link: Link,
-    pub(super) repository: BTreeMap<PointId, Write>,
+    pub(super) repository: BTreeMap<RecoveryPointId, Write>,
     /// The last export, with the side that has made it.
     pub(super) archive: Option<(Side, Manifest, Write)>,
     pub(super) judge: Judge,
@@ -134,7 +134,7 @@ impl World {
     }
 
     /// What a point of the log holds.
-    pub(super) fn contents(&self, side: Side, point: &Point) -> Option<Write> {
+    pub(super) fn contents(&self, side: Side, point: &RecoveryPoint) -> Option<Write> {
         if self.state(side).repository_of(point).is_some() {
             return self.repository.get(&point.id).copied();
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use engine_protocol::Manifest;
 use log_format::event::{Problem, StoreKind};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::leftovers::{Leftover, Removal};
 use crate::context::CallContext;
@@ -17,7 +17,7 @@ use crate::stores::{flatten, layers};
 /// How the id of an export's temporary snapshot begins, so that no cluster adopts one.
 const TEMPORARY_PREFIX: [u8; 8] = *b"exported";
 
-pub(super) fn is_temporary(point: PointId) -> bool {
+pub(super) fn is_temporary(point: RecoveryPointId) -> bool {
     point.get().starts_with(&TEMPORARY_PREFIX)
 }
 
@@ -48,10 +48,10 @@ impl Service {
     }
 
     /// The id for a temporary snapshot, and what removes that snapshot.
-    fn temporary_point(&self, pool: &str, vps: VpsId) -> Result<(PointId, Removal<'_>), Problem> {
+    fn temporary_point(&self, pool: &str, vps: VpsId) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
         getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
-        let point = PointId::new(id.as_flattened().try_into().unwrap_or_default());
+        let point = RecoveryPointId::new(id.as_flattened().try_into().unwrap_or_default());
         Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), vps, point: Some(point) })?))
     }
 
@@ -61,7 +61,7 @@ impl Service {
         &self,
         pool: &str,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (store, place) = (self.pools.get(pool)?, self.places.of(vps));
@@ -74,7 +74,7 @@ impl Service {
     fn send_snapshot(
         &self,
         pool: &str,
-        point: PointId,
+        point: RecoveryPointId,
         manifest: &Manifest,
         session: &Session,
     ) -> Result<(), Problem> {

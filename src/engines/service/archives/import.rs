@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::{Contents, Fence, GuestSetup};
 use log_format::event::{EngineKind, Problem, ProblemCode};
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::leftovers::Leftover;
 use super::passes::send_arrival;
@@ -216,7 +216,7 @@ impl Service {
         }
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
-            contents: &Contents::Point { of: original, point: PointId::default() },
+            contents: &Contents::Point { of: original, point: RecoveryPointId::default() },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use crate::problem::IoContext;
@@ -20,7 +20,7 @@ pub(super) struct Leftover {
     pub(super) pool: String,
     pub(super) vps: VpsId,
     /// The temporary snapshot; `None`: the server's draft, unless it has become its volume.
-    pub(super) point: Option<PointId>,
+    pub(super) point: Option<RecoveryPointId>,
 }
 
 /// Removes a leftover when it is dropped.

@@ -2,7 +2,7 @@
 
 use engine_protocol::Inheritance;
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use crate::context::CallContext;
 use crate::files;
@@ -41,7 +41,7 @@ impl Service {
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,
-        (vps, point): (VpsId, PointId),
+        (vps, point): (VpsId, RecoveryPointId),
         other_id: VpsId,
         context: &CallContext,
     ) -> Result<(), Problem> {

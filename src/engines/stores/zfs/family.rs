@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use crate::stores::Snapshot;
 
@@ -47,7 +47,7 @@ impl Dataset {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    Point(PointId),
+    Point(RecoveryPointId),
     /// An unfinished or dropped snapshot, which is to be destroyed.
     Waste,
     /// A snapshot that was dropped while another program held it. ZFS destroys it once its last
@@ -58,8 +58,8 @@ pub(super) enum Kind {
 
 impl Kind {
     fn of(label: &str, guid: u64, is_deferred: bool) -> Self {
-        let is_part = |rest| rest == "copy" || PointId::parse(rest).is_some();
-        match PointId::parse(label) {
+        let is_part = |rest| rest == "copy" || RecoveryPointId::parse(rest).is_some();
+        match RecoveryPointId::parse(label) {
             Some(_) if is_deferred => Self::Deferred,
             Some(point) => Self::Point(point),
             None if label == dropped_label(guid) || label.strip_prefix("part-").is_some_and(is_part) => {
@@ -166,7 +166,7 @@ impl ServerDatasets {
         self.dataset_named(&mark.line)
     }
 
-    pub(super) fn find_point(&self, point: PointId) -> Option<&ZfsSnapshot> {
+    pub(super) fn find_point(&self, point: RecoveryPointId) -> Option<&ZfsSnapshot> {
         self.marks.iter().find(|mark| mark.kind == Kind::Point(point))
     }
 

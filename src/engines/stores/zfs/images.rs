@@ -4,7 +4,7 @@
 //! since it would take the snapshot away from the image.
 
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::Zfs;
 use super::call::zfs;
@@ -13,7 +13,7 @@ use crate::stores::tree::no_snapshot;
 
 impl Zfs {
     /// The full name of a snapshot.
-    pub(super) fn snapshot_name(&self, (vps, point): (VpsId, PointId)) -> Result<String, Problem> {
+    pub(super) fn snapshot_name(&self, (vps, point): (VpsId, RecoveryPointId)) -> Result<String, Problem> {
         self.with_datasets(vps, |family| {
             family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
         })
@@ -33,7 +33,7 @@ impl Zfs {
     /// Whether a snapshot of `vps` is an image that has clones.
     pub(super) fn is_image_in_use(
         &self,
-        (vps, point): (VpsId, PointId),
+        (vps, point): (VpsId, RecoveryPointId),
         mark: &ZfsSnapshot,
     ) -> Result<bool, Problem> {
         // An image's snapshot has the same id for server and point. Any other needs no further

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use log_format::event::Problem;
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::call::zfs;
 use super::family::{ROLE, Role};
@@ -16,7 +16,7 @@ impl Zfs {
     pub(super) fn read_through_clone(
         &self,
         vps: VpsId,
-        point: PointId,
+        point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
         self.with_datasets(vps, |family| {

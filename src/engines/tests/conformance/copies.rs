@@ -8,7 +8,7 @@ use engine_protocol::EngineRequest;
 use engine_protocol::session::{Frame, GuestPath, SessionRequest};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing, NoSpace};
 use log_format::event::StoreKind;
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, output_of, point, vps, wait_until};
@@ -239,7 +239,7 @@ fn an_upload_fails_once_a_move_has_stopped_its_server(host: &Host) {
 impl Host {
     /// The contents of a file in a snapshot.
     #[track_caller]
-    pub(crate) fn download_from(&self, number: u8, path: &str, point: PointId) -> Vec<u8> {
+    pub(crate) fn download_from(&self, number: u8, path: &str, point: RecoveryPointId) -> Vec<u8> {
         let file = GuestPath { vps: vps(number), path: path.to_owned(), is_archive: false };
         self.session(SessionRequest::Download(file, Some((POOL.to_owned(), point))), b"").bytes()
     }

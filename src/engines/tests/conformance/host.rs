@@ -14,7 +14,7 @@ use engine_protocol::{
 };
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 use rustix::fs::Uid;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -351,8 +351,8 @@ pub(crate) fn vps(number: u8) -> VpsId {
     VpsId::new([number; 16])
 }
 
-pub(crate) fn point(number: u8) -> PointId {
-    PointId::new([number; 16])
+pub(crate) fn point(number: u8) -> RecoveryPointId {
+    RecoveryPointId::new([number; 16])
 }
 
 pub(crate) fn mac(number: u8) -> Mac {

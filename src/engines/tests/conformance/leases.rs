@@ -416,7 +416,7 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     let mut host = host_with(&[1, 2]);
     let entry =
         |(number, tenure)| Startable { fence: fence(number), definition: host.definition(number), tenure };
-    let changed = [(1, Tenure::Sole), (2, Tenure::Copied)].map(entry).to_vec();
+    let changed = [(1, Tenure::Sole), (2, Tenure::Replicated)].map(entry).to_vec();
     host.ok(EngineRequest::Alone(AloneRequest::Prepare {
         changed,
         all: None,

@@ -11,7 +11,7 @@ use engine_protocol::{EngineRequest, Fence, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
-use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, VpsId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
@@ -22,8 +22,8 @@ pub(crate) const VPS: VpsId = VpsId::new([0xa1; 16]);
 const READER: VpsId = VpsId::new([0xee; 16]);
 pub(crate) const MIB: usize = 1 << 20;
 
-pub(crate) fn point(number: u16) -> PointId {
-    PointId::new((u128::from(number) * 0x1_0001).to_be_bytes())
+pub(crate) fn point(number: u16) -> RecoveryPointId {
+    RecoveryPointId::new((u128::from(number) * 0x1_0001).to_be_bytes())
 }
 
 pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferRequest {

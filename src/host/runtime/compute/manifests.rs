@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine_protocol::{ArchiveRequest, EngineRequest, Manifest};
-use log_format::ids::{Epoch, PointId, VpsId};
+use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 use projections::plan::manifests::Manifests;
 
 use super::host::EngineHost;
@@ -22,7 +22,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(10);
 struct Written {
     volumes: BTreeMap<VpsId, (String, Epoch, Manifest)>,
     /// The manifest of a snapshot never changes.
-    points: BTreeSet<(PointId, String)>,
+    points: BTreeSet<(RecoveryPointId, String)>,
 }
 
 pub(crate) struct ManifestTask {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Problem, ProblemCode};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
@@ -52,7 +52,7 @@ impl BackgroundTask for LostSnapshotCheckTask {
 pub(crate) struct SnapshotSizeTask {
     engines: Arc<EngineHost>,
     /// The snapshots whose measurement was attempted, each with the monotonic time of the attempt.
-    tried: BTreeMap<PointId, Duration>,
+    tried: BTreeMap<RecoveryPointId, Duration>,
     /// The revision of the cluster's state at which no snapshot was left to measure.
     done_at: Option<u64>,
 }
@@ -103,7 +103,7 @@ impl EngineHost {
     /// unreadable pool reports nothing. The log is read before the pool, so a snapshot that has
     /// just arrived is never reported as lost. Fails if the cluster has not taken the report.
     pub(super) async fn report_lost_snapshots(&self, vps: VpsId) -> Result<(), Problem> {
-        let mut named = BTreeMap::<String, Vec<PointId>>::new();
+        let mut named = BTreeMap::<String, Vec<RecoveryPointId>>::new();
         {
             let compute = &self.host.views().compute;
             let own = compute
@@ -129,7 +129,7 @@ impl EngineHost {
     }
 
     /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.
-    async fn missing_snapshots(&self, vps: VpsId, pool: &str, mut points: Vec<PointId>) -> Vec<PointId> {
+    async fn missing_snapshots(&self, vps: VpsId, pool: &str, mut points: Vec<RecoveryPointId>) -> Vec<RecoveryPointId> {
         if points.is_empty() {
             return points;
         }

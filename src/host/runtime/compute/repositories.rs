@@ -10,7 +10,7 @@ use engine_protocol::{
 };
 use log_format::event::{Output, Problem, ProblemCode, RepositoryExamined};
 use log_format::ids::JobId;
-use projections::decide::{FoundCopy, RemoteReport};
+use projections::decide::{FoundRecoveryPoint, RemoteReport};
 use projections::plan::manifests::{Manifests, found_copy};
 use tokio::time::timeout;
 
@@ -124,7 +124,7 @@ impl EngineHost {
             let manifests =
                 Manifests { compute: &self.host.views().compute, cluster: self.host.identity.cluster };
             let copy = |backup: &StoredBackup| {
-                Some(FoundCopy {
+                Some(FoundRecoveryPoint {
                     spec: manifests.spec_in(&backup.manifest),
                     ..found_copy(&backup.manifest, backup.bytes)?
                 })
@@ -133,10 +133,10 @@ impl EngineHost {
         };
         let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
         let new = Vec::from_iter(found.into_iter().filter(|copy| !known.contains(&copy.point)));
-        for some in new.chunks(FoundCopy::MAX) {
+        for some in new.chunks(FoundRecoveryPoint::MAX) {
             self.report_remote(RemoteReport::Found(dataset.clone(), some.to_vec())).await?;
         }
-        for some in Vec::from_iter(known.difference(&there).copied()).chunks(FoundCopy::MAX) {
+        for some in Vec::from_iter(known.difference(&there).copied()).chunks(FoundRecoveryPoint::MAX) {
             self.report_remote(RemoteReport::Missing(dataset.clone(), some.to_vec())).await?;
         }
         Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, JobKind, Point, Privilege, SourceState, Text};
+use log_format::event::{AddressList, JobKind, RecoveryPoint, Privilege, SourceState, Text};
 use log_format::ids::VpsId;
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, Job, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
@@ -157,7 +157,7 @@ fn changes(compute: &Compute, chosen: &Chosen) -> Vec<TakeoverChange> {
             if let JobKind::Restore { point, .. } = job.work { Some((job.started_at, point)) } else { None }
         });
         let (_, from) = restored.max()?;
-        let point: &Point = compute.points_from_site(id).find(|point| point.id == from)?;
+        let point: &RecoveryPoint = compute.points_from_site(id).find(|point| point.id == from)?;
         takeover_change(&compute.spec_at_source(point), compute.vps(id)?)
     };
     chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()

@@ -58,9 +58,9 @@ pub(super) fn sequences() -> Vec<Event> {
 fn safety() -> Vec<Event> {
     let (before, others) = (profile(BackupExclusion::Never), || OtherServers(vec![VpsId::new([0xe5; 16])]));
     let options = [
-        (CopyEvery::Minutes(5), OwnFailover::Automatic, BackupTo::Dataset("vault".to_owned())),
-        (CopyEvery::Off, OwnFailover::Manual, BackupTo::Off),
-        (CopyEvery::Default, OwnFailover::Default, BackupTo::Default),
+        (ReplicationInterval::Minutes(5), OwnFailover::Automatic, BackupTarget::Dataset("vault".to_owned())),
+        (ReplicationInterval::Off, OwnFailover::Manual, BackupTarget::Off),
+        (ReplicationInterval::Default, OwnFailover::Default, BackupTarget::Default),
     ];
     let changes = options.map(|(every, failover, backup)| {
         let options = vec![

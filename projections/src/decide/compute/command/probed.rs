@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{Mac, VpsOption};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::{ComputeCommand, NewClone, NewVps, NicRequest, RemoteCommand, SealedSetup, Trusted};
@@ -30,7 +30,7 @@ pub enum AddressClaim {
     /// [`ComputeCommand::Clone`].
     Clone(NewClone),
     /// [`ComputeCommand::Restore`], with its point, name, card and choice of trunks.
-    Restore(PointId, Option<String>, Option<NicRequest>, bool),
+    Restore(RecoveryPointId, Option<String>, Option<NicRequest>, bool),
     /// An import, or a restore with further choices.
     Remote(RemoteCommand),
     /// [`ComputeCommand::AddAddress`].

@@ -3,10 +3,10 @@
 
 use ipnet::IpNet;
 use log_format::event::{
-    Dataset, Point, PoolRef, Problem, Repository, RepositoryExamined, Sealed, SettingsAtSource, SharedFile,
+    Dataset, RecoveryPoint, PoolRef, Problem, Repository, RepositoryExamined, Sealed, SettingsAtSource, SharedFile,
     SourceState, StoreKind, VpsSpec,
 };
-use log_format::ids::{Epoch, HostId, PairingId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, PairingId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +46,7 @@ pub struct NewImport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewRestore {
     /// The backup or recovery point.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The server's name; `None`: the original's.
     pub name: Option<String>,
     /// Its primary network card; `None`: it gets no network.
@@ -81,11 +81,11 @@ pub struct ToldServer {
 
 /// A snapshot that lies in an adopted pool, or a backup that lies in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundCopy {
+pub struct FoundRecoveryPoint {
     /// Its server.
     pub vps: VpsId,
     /// Its id.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// When it was taken.
     pub taken_at: Timestamp,
     /// The label under which a user kept it.
@@ -96,7 +96,7 @@ pub struct FoundCopy {
     pub bytes: Option<u64>,
 }
 
-impl FoundCopy {
+impl FoundRecoveryPoint {
     /// The most copies in one command; each takes up to two of a log entry's 1,024 events.
     pub const MAX: usize = 100;
 }
@@ -154,7 +154,7 @@ pub enum RemoteCommand {
     /// Make a volume in a pool a server, with this id and epoch.
     AdoptServer(PoolRef, VpsId, Epoch, Box<Newcomer>),
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
-    AdoptPoints(PoolRef, Vec<FoundCopy>),
+    AdoptPoints(PoolRef, Vec<FoundRecoveryPoint>),
     /// Add a dataset whose backups are in a repository.
     AddRepository(Dataset, Repository),
     /// Give such a dataset other settings or keys.
@@ -171,7 +171,7 @@ pub enum RemoteCommand {
     /// Say which network stands for a source's network with this name; `None`: none any more.
     MapNetwork(String, String, Option<String>),
     /// Run a source's server here, from this recovery point or else its newest one.
-    TakeOver(VpsId, Option<PointId>),
+    TakeOver(VpsId, Option<RecoveryPointId>),
     /// Fetch a server back from the site that has taken it over: to its own host if that answers.
     FailBack(VpsId),
     /// The same, to this host.
@@ -203,9 +203,9 @@ pub enum RemoteCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteReport {
     /// The repository of this dataset has these backups.
-    Found(String, Vec<FoundCopy>),
+    Found(String, Vec<FoundRecoveryPoint>),
     /// The repository of this dataset lacks these backups.
-    Missing(String, Vec<PointId>),
+    Missing(String, Vec<RecoveryPointId>),
     /// The cluster's state is in the repository of this dataset.
     StateBackedUp(String),
     /// A cluster with this key shows the secret with this hash.
@@ -222,7 +222,7 @@ pub enum RemoteReport {
         /// The name of the source.
         site: String,
         /// The recovery point.
-        copy: Box<FoundCopy>,
+        copy: Box<FoundRecoveryPoint>,
         /// The kind of store that it needs.
         store: StoreKind,
         /// How many of the server's newest points the source wants to stay.
@@ -233,7 +233,7 @@ pub enum RemoteReport {
         /// The name of the source.
         site: String,
         /// The recovery point. Its size is the length of its stream.
-        copy: Box<FoundCopy>,
+        copy: Box<FoundRecoveryPoint>,
         /// Whether its server answered SIP.
         answers_sip: bool,
         /// How many of the server's newest points the source wants to stay.
@@ -258,7 +258,7 @@ pub enum RemoteReport {
         /// The server.
         vps: VpsId,
         /// The id that the snapshot gets.
-        point: PointId,
+        point: RecoveryPointId,
         /// Whether the server is stopped first.
         is_last: bool,
     },
@@ -269,14 +269,14 @@ pub enum RemoteReport {
         /// The servers that it is fetching.
         open: Vec<VpsId>,
         /// The servers that it runs again, each with the last snapshot that it has fetched.
-        done: Vec<(VpsId, PointId)>,
+        done: Vec<(VpsId, RecoveryPointId)>,
     },
     /// A site has answered, or has not.
     SiteAnswered {
         /// The name of the site.
         site: String,
         /// The finished failbacks that the question named.
-        told: Vec<(VpsId, PointId)>,
+        told: Vec<(VpsId, RecoveryPointId)>,
         /// The servers that the site has taken over, or why that is not known.
         taken_over: Result<Vec<VpsId>, Problem>,
     },
@@ -287,16 +287,16 @@ pub enum RemoteReport {
     /// The task that tidies a repository has found this.
     Examined(RepositoryExamined),
     /// The source with this name has sent a point of a server as changes to this one, or whole.
-    BuiltOn(String, VpsId, Option<PointId>),
+    BuiltOn(String, VpsId, Option<RecoveryPointId>),
 }
 
-impl FoundCopy {
+impl FoundRecoveryPoint {
     /// The same as a point of this cluster.
     pub(in crate::decide::compute) fn into_point(
         self,
         place: PoolRef,
         keeper: log_format::event::SnapshotPurpose,
-    ) -> Point {
-        Point { vps: self.vps, id: self.point, place, keeper, taken_at: self.taken_at, profile: self.spec }
+    ) -> RecoveryPoint {
+        RecoveryPoint { vps: self.vps, id: self.point, place, keeper, taken_at: self.taken_at, profile: self.spec }
     }
 }

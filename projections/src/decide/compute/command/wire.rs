@@ -10,7 +10,7 @@ use log_format::event::{
     BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy, NetworkServices,
     PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, VpsNetwork, VpsOption,
 };
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -43,7 +43,7 @@ pub(super) enum WireCommand {
         exclusion: BackupExclusion,
     },
     Restore {
-        point: PointId,
+        point: RecoveryPointId,
         name: Option<String>,
         card: Option<NicRequest>,
     },
@@ -55,13 +55,13 @@ pub(super) enum WireCommand {
     Takeover {
         vps: VpsId,
         to: HostId,
-        point: Option<PointId>,
+        point: Option<RecoveryPointId>,
         is_forced: bool,
         reason: String,
     },
     RestoreTestOnHost(VpsId, HostId),
-    RestoreTest(PointId),
-    RemovePoint(PointId),
+    RestoreTest(RecoveryPointId),
+    RemovePoint(RecoveryPointId),
     Cancel(JobId),
     AddSchedule(Schedule),
     ChangeSchedule(Schedule),
@@ -84,7 +84,7 @@ pub(super) enum WireCommand {
     Restart(VpsId),
     Snapshot(VpsId, String),
     RemoveSnapshot(VpsId, String),
-    Rollback(PointId),
+    Rollback(RecoveryPointId),
     AddImage(NewImage),
     OfferImage(String, ImageOffer),
     RemoveImage(String),
@@ -111,7 +111,7 @@ pub(super) enum WireCommand {
     MoveLive(VpsId, HostId),
     CloneWithTrunks(WireClone),
     RestoreWithTrunks {
-        point: PointId,
+        point: RecoveryPointId,
         name: Option<String>,
         card: Option<NicRequest>,
     },

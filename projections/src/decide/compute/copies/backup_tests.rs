@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, JobKind, JobOutcome, Point, SnapshotPurpose};
+use log_format::event::{Event, JobKind, JobOutcome, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -60,7 +60,7 @@ impl Compute {
     }
 
     /// The newest first.
-    fn backups_in<'a>(&'a self, vps: &Vps, dataset: &'a str) -> impl Iterator<Item = &'a Point> + use<'a> {
+    fn backups_in<'a>(&'a self, vps: &Vps, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
         let points = self.points_of(vps.id).iter().rev();
         points.filter(move |point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset))
     }
@@ -72,7 +72,7 @@ impl Compute {
     }
 
     /// The backups that wait for a proof, each with the time since which it does.
-    pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &Point)> {
+    pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &RecoveryPoint)> {
         let Some(cycle) = self.restore_test_cycle() else { return Vec::new() };
         let free = self.datasets().filter(|dataset| {
             self.has_time_for_restore_test(dataset.place.host, now) && !self.is_repository_busy(&dataset.name)
@@ -88,7 +88,7 @@ impl Compute {
 
     /// Applies the end of a job. A test boot that a person has asked for counts too.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, job: &Job, at: Timestamp) {
-        let Some(Point { vps, keeper: SnapshotPurpose::Backup(dataset), .. }) =
+        let Some(RecoveryPoint { vps, keeper: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(job).cloned()
         else {
             return;

@@ -1,8 +1,8 @@
 //! The rules for the cluster's defaults, and for the jobs that follow them.
 
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
-    Point, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
+    BackupTarget, ReplicationInterval, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
+    RecoveryPoint, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
 };
 
 use super::schedules::MAX_SCHEDULES;
@@ -32,9 +32,9 @@ impl Compute {
         let first = || if self.awaits_defaults() { Defaults::SAFE } else { Defaults::default() };
         let before = self.defaults.clone().unwrap_or_else(first);
         let minutes = |asked, before, usual| match asked {
-            Some(CopyEvery::Minutes(minutes)) => Some(minutes),
-            Some(CopyEvery::Default) => usual,
-            Some(CopyEvery::Off) => None,
+            Some(ReplicationInterval::Minutes(minutes)) => Some(minutes),
+            Some(ReplicationInterval::Default) => usual,
+            Some(ReplicationInterval::Off) => None,
             None => before,
         };
         Defaults {
@@ -62,7 +62,7 @@ impl Compute {
         change.backup.iter().try_for_each(|backup| self.check_backup_to(backup))
     }
 
-    pub(in crate::decide::compute) fn check_backup_to(&self, backup: &BackupTo) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn check_backup_to(&self, backup: &BackupTarget) -> Result<(), Refused> {
         backup.dataset().map_or(Ok(()), |name| self.need_open_dataset("backup", name))
     }
 
@@ -90,8 +90,8 @@ impl Compute {
 
     /// The recovery points of a job that follows the defaults, and no longer copies their server.
     /// They stay until another job has made a newer one, or no job is to copy the server.
-    fn retired_points<'a>(&'a self, vps: &'a Vps) -> Vec<&'a Point> {
-        let is_retired = |point: &&Point| {
+    fn retired_points<'a>(&'a self, vps: &'a Vps) -> Vec<&'a RecoveryPoint> {
+        let is_retired = |point: &&RecoveryPoint| {
             matches!(&point.keeper, SnapshotPurpose::Replica(job)
                 if vps.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
         };

@@ -1,7 +1,7 @@
 //! Where a replication job copies a server that has moved. The job's target may now be the server's
 //! own host, or the host that has just failed; the server must not be left without a copy then.
 
-use log_format::event::{Destination, Leftover, Point, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, Leftover, RecoveryPoint, PoolRef, SnapshotPurpose};
 use log_format::ids::{HostId, VpsId};
 
 use crate::decide::compute::leftovers::snapshot;
@@ -148,16 +148,16 @@ impl Rules<'_> {
             former.host != to.host
                 && plan.is_some_and(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))
         });
-        let is_shared = |point: &Point| {
+        let is_shared = |point: &RecoveryPoint| {
             point.place == vps.place
                 && former.is_some_and(|former| {
                     self.compute.point(vps.id, point.id, former).is_some_and(|twin| twin.keeper != *keeper)
                 })
         };
-        let is_stand_in = |point: &Point| {
+        let is_stand_in = |point: &RecoveryPoint| {
             point.keeper == *keeper && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
         };
-        let is_needless = |point: &&Point| match &point.keeper {
+        let is_needless = |point: &&RecoveryPoint| match &point.keeper {
             SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
             SnapshotPurpose::Base(of) => {
                 let mut there = points.iter().filter(|other| other.place == *of).peekable();

@@ -1,14 +1,14 @@
 //! Data that a server has left behind on a former host, until a person has looked at it.
 
-use log_format::event::{Event, Feature, GuestAccess, Leftover, Point, PointKept, SnapshotPurpose, VpsSpec};
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, VpsSpec};
+use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
 impl Compute {
     /// Whether a snapshot holds data left behind at which no person has looked.
-    pub fn is_unseen(&self, point: &Point) -> bool {
+    pub fn is_unseen(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_unseen)
     }
 
@@ -20,7 +20,7 @@ impl Compute {
             .filter_map(|own| Some((own.vps, self.spec_of_abandoned(own.vps, own.remains.kept_as()?)?)))
     }
 
-    fn spec_of_abandoned(&self, vps: VpsId, point: PointId) -> Option<&VpsSpec> {
+    fn spec_of_abandoned(&self, vps: VpsId, point: RecoveryPointId) -> Option<&VpsSpec> {
         self.vps(vps).map(|vps| &vps.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
     }
 
@@ -45,7 +45,7 @@ impl Compute {
         }
     }
 
-    pub(super) fn note_seen(&mut self, point: PointId) {
+    pub(super) fn note_seen(&mut self, point: RecoveryPointId) {
         self.facts.entry(point).and_modify(|facts| facts.is_unseen = false);
     }
 }
@@ -56,13 +56,13 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_left_behind(
         &self,
         leftover: &Leftover,
-        id: PointId,
+        id: RecoveryPointId,
         job: Option<JobId>,
     ) -> Option<Event> {
         let profile = self.compute.spec_of_abandoned(leftover.vps, id)?.clone();
         let left_at = job.and_then(|job| self.compute.job(job)?.end.as_ref()).map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
         let (vps, place, keeper) = (leftover.vps, leftover.place.clone(), SnapshotPurpose::Diverged);
-        Some(PointKept { point: Point { vps, id, place, keeper, taken_at, profile } }.into())
+        Some(RecoveryPointKept { point: RecoveryPoint { vps, id, place, keeper, taken_at, profile } }.into())
     }
 }

@@ -5,7 +5,7 @@
 //! one displaces. A snapshot that was deleted by hand looks the same, so the server and its jobs go
 //! on, and a person chooses between the two states.
 
-use log_format::event::{Event, Feature, Point, PointKept, SnapshotPurpose};
+use log_format::event::{Event, Feature, RecoveryPoint, RecoveryPointKept, SnapshotPurpose};
 use log_format::ids::VpsId;
 
 use crate::decide::compute::rules::Rules;
@@ -13,16 +13,16 @@ use crate::decide::compute::state::Compute;
 
 impl Compute {
     /// Whether a snapshot is kept because its server's disk may have gone back to a time before it.
-    pub fn is_newer_than_disk(&self, point: &Point) -> bool {
+    pub fn is_newer_than_disk(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_newer_than_disk)
     }
 
     /// The newest copy of a server from which its volume may not descend, if these snapshots are lost.
-    fn copy_ahead_of_volume(&self, id: VpsId, lost: &[&Point]) -> Option<&Point> {
+    fn copy_ahead_of_volume(&self, id: VpsId, lost: &[&RecoveryPoint]) -> Option<&RecoveryPoint> {
         let own_pool = &self.vps(id)?.place;
-        let order = |point: &Point| self.facts(point).map(|facts| facts.order);
+        let order = |point: &RecoveryPoint| self.facts(point).map(|facts| facts.order);
         let in_pools = || self.points_of(id).iter().filter(|point| self.repository_of(point).is_none());
-        let is_copy = |point: &&Point| {
+        let is_copy = |point: &&RecoveryPoint| {
             matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_))
                 && point.place != *own_pool
                 && !self.is_outdated(point)
@@ -37,7 +37,7 @@ impl Compute {
 
 impl Rules<'_> {
     /// The events that keep what a server's volume may lack, now that these snapshots are lost.
-    pub(super) fn keep_newer_copy(&self, id: VpsId, lost: &[&Point]) -> Vec<Event> {
+    pub(super) fn keep_newer_copy(&self, id: VpsId, lost: &[&RecoveryPoint]) -> Vec<Event> {
         #[cfg(bug = "old_disk_unnoticed")]
         if log_format::planted::is_on("old_disk_unnoticed") {
             return Vec::new();
@@ -46,8 +46,8 @@ impl Rules<'_> {
             return Vec::new();
         }
         let Some(copy) = self.compute.copy_ahead_of_volume(id, lost) else { return Vec::new() };
-        let point = Point { keeper: SnapshotPurpose::Diverged, ..copy.clone() };
-        let mut events = vec![PointKept { point }.into()];
+        let point = RecoveryPoint { keeper: SnapshotPurpose::Diverged, ..copy.clone() };
+        let mut events = vec![RecoveryPointKept { point }.into()];
         // A takeover from this copy must not replace it with the older volume.
         let takeover = self.compute.open_jobs().find(|job| job.source_point() == Some(copy.id));
         events.extend(takeover.and_then(|job| self.skip_last_changes(job)).unwrap_or_default());

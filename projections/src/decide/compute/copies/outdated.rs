@@ -1,7 +1,7 @@
 //! Copies of data that their server no longer has, since it has got another volume. No failover
 //! goes back to one, and the server's jobs do not wait for their next time.
 
-use log_format::event::{Destination, JobKind, Point};
+use log_format::event::{Destination, JobKind, RecoveryPoint};
 
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
@@ -9,7 +9,7 @@ use crate::decide::compute::state::{Compute, ScheduleState, Vps};
 impl Compute {
     /// Whether a snapshot's server has got other data since, by a rollback, a failback, or a
     /// takeover from an older recovery point.
-    pub fn is_outdated(&self, point: &Point) -> bool {
+    pub fn is_outdated(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_outdated)
     }
 
@@ -53,7 +53,7 @@ impl Compute {
     pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
         let is_newest_outdated = || {
             let keeper = plan.purpose();
-            let is_own = |point: &&Point| point.keeper == keeper;
+            let is_own = |point: &&RecoveryPoint| point.keeper == keeper;
             let newest = match plan.schedule.destination {
                 Destination::Host(..) | Destination::AnyHost(_) => self.replicas(vps).rfind(is_own),
                 Destination::Site(..) | Destination::Dataset(_) => {

@@ -2,16 +2,16 @@
 //! in line with the pools' contents.
 
 use log_format::event::{
-    Dataset, Event, Feature, JobKind, JobOutcome, Output, Point, RecoveryPointTested, PointLost, PointMeasured,
+    Dataset, Event, Feature, JobKind, JobOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
     PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
 };
-use log_format::ids::{HostId, JobId, PointId, VpsId};
+use log_format::ids::{HostId, JobId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::copies::{RestoreTestResult, PointFacts, TestTimes};
+use crate::decide::compute::state::copies::{RestoreTestResult, RecoveryPointFacts, TestTimes};
 use crate::decide::compute::state::job::Job;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
@@ -22,22 +22,22 @@ const SHORTEST_MEASURED_CYCLE: u16 = 60;
 
 impl Compute {
     /// The order, size and last check of a snapshot.
-    pub fn facts(&self, point: &Point) -> Option<&PointFacts> {
+    pub fn facts(&self, point: &RecoveryPoint) -> Option<&RecoveryPointFacts> {
         self.facts.get(&point.id)
     }
 
     /// The result of a snapshot's last test boot. A base for incremental copies never has one.
-    pub fn restore_test_of(&self, point: &Point) -> Option<&RestoreTestResult> {
+    pub fn restore_test_of(&self, point: &RecoveryPoint) -> Option<&RestoreTestResult> {
         self.facts(point)?.restore_test.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
     }
 
     /// Whether a snapshot passed its last test boot; `None`: it had none.
-    pub(in crate::decide::compute) fn has_passed(&self, point: &Point) -> Option<bool> {
+    pub(in crate::decide::compute) fn has_passed(&self, point: &RecoveryPoint) -> Option<bool> {
         self.restore_test_of(point).map(|check| check.problem.is_none())
     }
 
     /// Whether a test boot of this snapshot is in progress.
-    pub fn is_being_tested(&self, point: PointId) -> bool {
+    pub fn is_being_tested(&self, point: RecoveryPointId) -> bool {
         self.open_jobs().any(|job| job.work == JobKind::RestoreTest { point })
     }
 
@@ -45,20 +45,20 @@ impl Compute {
     /// first.
     pub(in crate::decide::compute) fn peers_of<'a>(
         &'a self,
-        point: &'a Point,
-    ) -> impl Iterator<Item = &'a Point> {
+        point: &'a RecoveryPoint,
+    ) -> impl Iterator<Item = &'a RecoveryPoint> {
         self.points_of(point.vps)
             .iter()
             .rev()
             .filter(|peer| peer.keeper == point.keeper && peer.place == point.place)
     }
 
-    pub(in crate::decide::compute) fn dataset_of(&self, point: &Point) -> Option<&Dataset> {
+    pub(in crate::decide::compute) fn dataset_of(&self, point: &RecoveryPoint) -> Option<&Dataset> {
         if let SnapshotPurpose::Backup(name) = &point.keeper { self.dataset(name) } else { None }
     }
 
     /// The server from which a snapshot was taken, under the last name that the server had.
-    pub fn subject_of(&self, point: &Point) -> Subject {
+    pub fn subject_of(&self, point: &RecoveryPoint) -> Subject {
         let deleted = || {
             let name = self.deleted.get(&point.vps).map_or(&point.profile.name, |gone| &gone.name).clone();
             Subject { id: point.vps, name, partition: point.profile.partition.clone() }
@@ -67,8 +67,8 @@ impl Compute {
     }
 
     /// The snapshots whose size this host has yet to measure.
-    pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &Point> {
-        let is_wanted = |point: &&Point| match &point.keeper {
+    pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &RecoveryPoint> {
+        let is_wanted = |point: &&RecoveryPoint| match &point.keeper {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The quota needs the size of the oldest one alone.
             SnapshotPurpose::FromSite(_) => self.points_from_site(point.vps).next() == Some(point),
@@ -85,11 +85,11 @@ impl Compute {
     }
 
     /// The job that created a snapshot. Both have the same id.
-    fn job_that_created(&self, point: PointId) -> Option<&Job> {
+    fn job_that_created(&self, point: RecoveryPointId) -> Option<&Job> {
         self.job(JobId::new(point.get()))
     }
 
-    pub(in crate::decide::compute) fn keep_point(&mut self, point: &Point, at: Timestamp) {
+    pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
         self.usage.note_server(&point.profile.partition, point.vps, at);
         let asked = self.job_that_created(point.id).and_then(|job| job.output_of(Step::Snapshot));
@@ -106,13 +106,13 @@ impl Compute {
         // A backup that had expired, and that its repository has kept, returns to its old place.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
-            |own: &Point| has_returned && own.keeper == point.keeper && point.taken_at < own.taken_at;
+            |own: &RecoveryPoint| has_returned && own.keeper == point.keeper && point.taken_at < own.taken_at;
         let later = self.points_of(point.vps).iter().enumerate().find(|(_, own)| is_later(own));
         let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
         let is_before_update =
             self.job_that_created(point.id).is_some_and(|job| matches!(job.work, JobKind::Update { .. }));
-        let facts = PointFacts {
+        let facts = RecoveryPointFacts {
             order,
             answered_sip,
             was_reached,
@@ -120,7 +120,7 @@ impl Compute {
             is_outdated,
             is_found,
             is_before_update,
-            ..PointFacts::default()
+            ..RecoveryPointFacts::default()
         };
         let is_newer_than_disk = point.keeper == SnapshotPurpose::Diverged
             && self
@@ -177,14 +177,14 @@ impl Compute {
     }
 
     /// Removes a server's matching snapshots from the list, and the records that only they needed.
-    pub(in crate::decide::compute) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&Point) -> bool) {
+    pub(in crate::decide::compute) fn forget_points(&mut self, vps: VpsId, is_gone: impl Fn(&RecoveryPoint) -> bool) {
         let Some(points) = self.points.get_mut(&vps) else { return };
-        let gone: Vec<Point> = points.extract_if(.., |point| is_gone(point)).collect();
+        let gone: Vec<RecoveryPoint> = points.extract_if(.., |point| is_gone(point)).collect();
         for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
             self.facts.remove(&last.id);
         }
         if let Some(vps) = self.servers.get_mut(&vps) {
-            let is_in = |point: &Point, dataset: &String| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset);
+            let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset);
             vps.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
@@ -201,19 +201,19 @@ impl Rules<'_> {
         &self,
         vps: VpsId,
         pool: &str,
-        ids: &[PointId],
+        ids: &[RecoveryPointId],
     ) -> Vec<Event> {
         let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
-        let is_there = |point: &&Point| point.place == place && self.compute.repository_of(point).is_none();
+        let is_there = |point: &&RecoveryPoint| point.place == place && self.compute.repository_of(point).is_none();
         let there = self.compute.points_of(vps).iter().filter(is_there);
-        let lost: Vec<&Point> =
+        let lost: Vec<&RecoveryPoint> =
             there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();
         for point in lost.iter().copied() {
             let (subject, keeper, taken_at) =
                 (self.compute.subject_of(point), point.keeper.clone(), point.taken_at);
             events
-                .push(PointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
+                .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
         }
         events.extend(self.keep_newer_copy(vps, &lost));
         // End at most one job: each ending is computed from the state before this log entry, so
@@ -233,7 +233,7 @@ impl Rules<'_> {
     }
 
     /// The error that says that a snapshot is lost, and names the newest remaining one.
-    fn lost_point_problem(&self, point: &Point, lost: &[PointId]) -> Problem {
+    fn lost_point_problem(&self, point: &RecoveryPoint, lost: &[RecoveryPointId]) -> Problem {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
             |next| {
@@ -252,11 +252,11 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_point_size(
         &self,
         vps: VpsId,
-        id: PointId,
+        id: RecoveryPointId,
         bytes: u64,
     ) -> Option<Vec<Event>> {
-        let is_held = |point: &&Point| point.id == id && point.place.host == self.command.origin.host;
+        let is_held = |point: &&RecoveryPoint| point.id == id && point.place.host == self.command.origin.host;
         let facts = self.compute.facts(self.compute.points_of(vps).iter().find(is_held)?)?;
-        facts.bytes.is_none().then(|| vec![PointMeasured { point: id, bytes }.into()])
+        facts.bytes.is_none().then(|| vec![RecoveryPointMeasured { point: id, bytes }.into()])
     }
 }

@@ -2,7 +2,7 @@
 //! that have lost that protection.
 
 use log_format::event::{
-    BackupExclusion, Event, Feature, JobKind, Point, Problem, Selection, SnapshotPurpose,
+    BackupExclusion, Event, Feature, JobKind, RecoveryPoint, Problem, Selection, SnapshotPurpose,
 };
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
@@ -28,7 +28,7 @@ pub enum ProtectionGap<'a> {
     /// the server over.
     NoBridge(HostId, &'a str),
     /// The newest test-booted snapshot of the server in some pool has failed its check.
-    RestoreTestFailed(&'a Point, &'a Problem),
+    RestoreTestFailed(&'a RecoveryPoint, &'a Problem),
 }
 
 impl ProtectionGap<'_> {
@@ -62,7 +62,7 @@ impl Compute {
             self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
             Some(job) => {
-                let is_sent = |point: &Point| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
+                let is_sent = |point: &RecoveryPoint| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
                 let has_point =
                     self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
                 let is_outdated = self.replicas(vps).map(|point| self.is_outdated(point)).min() == Some(true);
@@ -115,14 +115,14 @@ impl Compute {
 
     /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
     /// of the same name from which it was restored.
-    pub fn belongs_to(&self, point: &Point, vps: &Vps) -> bool {
+    pub fn belongs_to(&self, point: &RecoveryPoint, vps: &Vps) -> bool {
         let is_former_self =
             |gone: &Deleted| gone.name == vps.profile.name && gone.history.original == vps.history.original;
         point.vps == vps.id || self.deleted.get(&point.vps).is_some_and(is_former_self)
     }
 
     /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
-    pub fn is_of_deleted_server_named(&self, point: &Point, name: &str) -> bool {
+    pub fn is_of_deleted_server_named(&self, point: &RecoveryPoint, name: &str) -> bool {
         self.deleted.get(&point.vps).is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
 
@@ -163,7 +163,7 @@ impl Compute {
     }
 
     /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
-    pub(super) fn remember_found(&mut self, point: &Point) {
+    pub(super) fn remember_found(&mut self, point: &RecoveryPoint) {
         let history = History::new(point.vps);
         let new = || Deleted {
             name: String::new(),

@@ -10,15 +10,15 @@ use std::ops::Range;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, JobKind, JobOutcome, Point, PointKept,
-    PointLost, PointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
+    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, JobKind, JobOutcome, RecoveryPoint, RecoveryPointKept,
+    RecoveryPointLost, RecoveryPointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
 };
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 use log_format::time::Timestamp;
 
 use super::repository_checks::is_damage;
 use crate::decide::Refused;
-use crate::decide::compute::command::FoundCopy;
+use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::copies::RepositoryState;
@@ -58,7 +58,7 @@ impl Compute {
     }
 
     /// The name of the dataset whose repository holds a backup; `None`: a pool holds it.
-    pub fn repository_of<'a>(&self, point: &'a Point) -> Option<&'a String> {
+    pub fn repository_of<'a>(&self, point: &'a RecoveryPoint) -> Option<&'a String> {
         self.repository_for(&point.keeper)
     }
 
@@ -72,7 +72,7 @@ impl Compute {
 
     /// The snapshots of all servers that lie in pools, which are all but the backups in
     /// repositories.
-    pub fn points_in_pools(&self) -> impl Iterator<Item = &Point> {
+    pub fn points_in_pools(&self) -> impl Iterator<Item = &RecoveryPoint> {
         self.points().filter(|point| self.repository_of(point).is_none())
     }
 
@@ -173,7 +173,7 @@ impl Compute {
     }
 
     /// Whether a backup is in a repository from which the cluster removes nothing.
-    pub(in crate::decide::compute) fn is_left_to_others(&self, point: &Point) -> bool {
+    pub(in crate::decide::compute) fn is_left_to_others(&self, point: &RecoveryPoint) -> bool {
         self.repository_of(point)
             .and_then(|name| self.repository(name))
             .is_some_and(RepositoryState::keeps_all)
@@ -212,7 +212,7 @@ impl Compute {
     }
 
     /// Notes that a backup is to be removed from its repository. Returns whether it is in one.
-    pub(in crate::decide::compute) fn expire(&mut self, backup: Option<&Point>, at: Timestamp) -> bool {
+    pub(in crate::decide::compute) fn expire(&mut self, backup: Option<&RecoveryPoint>, at: Timestamp) -> bool {
         let Some((point, name)) = backup.and_then(|point| Some((point.id, self.repository_of(point)?)))
         else {
             return false;
@@ -352,18 +352,18 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_found_backups(
         &self,
         name: &str,
-        found: Vec<FoundCopy>,
+        found: Vec<FoundRecoveryPoint>,
     ) -> Decided {
         let (dataset, state) = self.dataset_with_repository(name)?;
-        let is_new = |copy: &FoundCopy| {
+        let is_new = |copy: &FoundRecoveryPoint| {
             !state.expired.contains_key(&copy.point)
                 && self.compute.points_of(copy.vps).iter().all(|point| point.id != copy.point)
         };
         let usable = found.into_iter().filter(is_new).filter_map(|copy| self.checked_copy(copy).ok());
         let kept = self.checked_copies(usable.collect())?.into_iter().flat_map(|copy| {
-            let measured = copy.bytes.map(|bytes| PointMeasured { point: copy.point, bytes }.into());
+            let measured = copy.bytes.map(|bytes| RecoveryPointMeasured { point: copy.point, bytes }.into());
             let point = copy.into_point(dataset.place.clone(), SnapshotPurpose::Backup(name.to_owned()));
-            [Event::from(PointKept { point })].into_iter().chain(measured)
+            [Event::from(RecoveryPointKept { point })].into_iter().chain(measured)
         });
         Ok(kept.collect())
     }
@@ -371,14 +371,14 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_missing_backups(
         &self,
         name: &str,
-        missing: &[PointId],
+        missing: &[RecoveryPointId],
     ) -> Decided {
         let (dataset, state) = self.dataset_with_repository(name)?;
-        let is_lost = |point: &&Point| {
+        let is_lost = |point: &&RecoveryPoint| {
             self.compute.repository_of(point).is_some_and(|own| own == name) && missing.contains(&point.id)
         };
         // The machine that prunes may remove what the dataset's rule does not keep.
-        let has_expired = |point: &&Point| {
+        let has_expired = |point: &&RecoveryPoint| {
             let all = Vec::from_iter(self.compute.peers_of(point));
             // That machine knows of no restore test.
             let kept = || self.compute.indices_kept_by(dataset, &all, |_| None);
@@ -387,8 +387,8 @@ impl Rules<'_> {
         let (expired, lost): (Vec<_>, Vec<_>) =
             self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).partition(has_expired);
         let lost = lost.into_iter().map(|point| {
-            let Point { id, place, keeper, taken_at, .. } = point.clone();
-            PointLost { subject: self.compute.subject_of(point), point: id, place, keeper, taken_at }.into()
+            let RecoveryPoint { id, place, keeper, taken_at, .. } = point.clone();
+            RecoveryPointLost { subject: self.compute.subject_of(point), point: id, place, keeper, taken_at }.into()
         });
         Ok(lost.chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect())).collect())
     }

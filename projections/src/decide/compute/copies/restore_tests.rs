@@ -2,7 +2,7 @@
 //! snapshots and failed rollbacks.
 
 use log_format::event::{
-    ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, Point,
+    ComputeEvent, DEFAULT_SIP_PORT, Event, JobEnded, JobKind, JobOutcome, Leftover, Output, RecoveryPoint,
     RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -15,7 +15,7 @@ impl Compute {
     /// Whether a test boot of this snapshot must answer SIP: true if its server did when this or an
     /// older kept snapshot was taken. Older ones count so that a telephone system that had died
     /// before the copy is noticed.
-    pub fn expects_sip(&self, point: &Point) -> bool {
+    pub fn expects_sip(&self, point: &RecoveryPoint) -> bool {
         let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
     }
@@ -30,14 +30,14 @@ impl Compute {
         }
     }
 
-    fn answered_sip(&self, point: &Point) -> bool {
+    fn answered_sip(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.answered_sip)
     }
 
     /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
-    pub fn point_booted_by(&self, job: &Job) -> Option<&Point> {
+    pub fn point_booted_by(&self, job: &Job) -> Option<&RecoveryPoint> {
         let JobKind::RestoreTest { point } = job.work else { return None };
-        let is_booted = |own: &&Point| own.id == point && (own.place == job.at || job.repository.is_some());
+        let is_booted = |own: &&RecoveryPoint| own.id == point && (own.place == job.at || job.repository.is_some());
         self.points_of(job.vps()?).iter().find(is_booted)
     }
 }
@@ -103,9 +103,9 @@ impl Rules<'_> {
             JobOutcome::Failed(problem) => Some(Some(problem.clone())),
             JobOutcome::Cancelled(_) => None,
         };
-        let all: Vec<&Point> = self.compute.peers_of(point).collect();
+        let all: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
         if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
-            let has_passed = |peer: &Point| match &verdict {
+            let has_passed = |peer: &RecoveryPoint| match &verdict {
                 Some(problem) if peer.id == point.id => Some(problem.is_none()),
                 Some(_) | None => self.compute.has_passed(peer),
             };
@@ -116,7 +116,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn point_tested_event(
         &self,
-        point: &Point,
+        point: &RecoveryPoint,
         problem: Option<Problem>,
     ) -> Event {
         let (subject, host, keeper) =
@@ -132,7 +132,7 @@ impl Rules<'_> {
             if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
                 return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
             }
-            matches!(&**event, ComputeEvent::PointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
+            matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
         self.queue_mails(vec![Topic::Incident { ordinal }])

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use log_format::event::{Dataset, DatasetDefined, Event, Feature, Point, Retention};
+use log_format::event::{Dataset, DatasetDefined, Event, Feature, RecoveryPoint, Retention};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
@@ -102,7 +102,7 @@ impl Compute {
 
     /// The backups of deleted servers whose time is over. None expires while its server can be
     /// undeleted.
-    pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &Point> {
+    pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &RecoveryPoint> {
         let deleted = self.deleted.iter().filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
         deleted.filter(|(id, _)| self.kept_server(*id).is_none()).flat_map(move |(id, at)| {
             self.datasets().flat_map(move |dataset| self.expired_backups_in(dataset, id, now.since(at)))
@@ -112,7 +112,7 @@ impl Compute {
     /// Whether no event has set the cluster's time zone, and another one would cost no backup. Two
     /// backups of different days can be of one day there, unless a count keeps them both.
     pub fn can_take_time_zone(&self) -> bool {
-        let is_safe = |point: &Point| {
+        let is_safe = |point: &RecoveryPoint| {
             self.dataset_of(point).is_none_or(|dataset| {
                 self.peers_of(point).count() <= usize::from(dataset.retention.newest().max(1))
             })
@@ -121,7 +121,7 @@ impl Compute {
     }
 
     /// The backups that a dataset keeps, and that it would give up with these settings.
-    pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&Point> {
+    pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
         let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };
         let mut lost = Vec::new();
         for vps in BTreeSet::from_iter(self.points().map(|point| point.vps)) {
@@ -132,11 +132,11 @@ impl Compute {
         lost
     }
 
-    fn backups_not_kept(&self, dataset: &Dataset, vps: VpsId, now: Timestamp) -> Vec<&Point> {
+    fn backups_not_kept(&self, dataset: &Dataset, vps: VpsId, now: Timestamp) -> Vec<&RecoveryPoint> {
         if let Some(deleted_at) = self.deleted.get(&vps).and_then(|gone| gone.deleted_at) {
             return self.expired_backups_in(dataset, vps, now.since(deleted_at));
         }
-        let may_go = |point: &&Point| {
+        let may_go = |point: &&RecoveryPoint| {
             self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
         };
@@ -149,8 +149,8 @@ impl Compute {
     pub(in crate::decide::compute) fn indices_kept_by(
         &self,
         dataset: &Dataset,
-        all: &[&Point],
-        has_passed: impl Fn(&Point) -> Option<bool>,
+        all: &[&RecoveryPoint],
+        has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
     ) -> BTreeSet<usize> {
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
         let mut kept = indices_to_keep(&times, dataset.retention, self.calendar());
@@ -158,8 +158,8 @@ impl Compute {
         kept
     }
 
-    fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&Point> {
-        let may_expire = |point: &&Point| {
+    fn expired_backups_in(&self, dataset: &Dataset, vps: VpsId, elapsed: Duration) -> Vec<&RecoveryPoint> {
+        let may_expire = |point: &&RecoveryPoint| {
             self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
@@ -175,12 +175,12 @@ impl Compute {
 }
 
 /// The index of the newest backup that passed its check, or else of the newest unchecked one.
-fn best_tested(all: &[&Point], has_passed: impl Fn(&Point) -> Option<bool>) -> Option<usize> {
+fn best_tested(all: &[&RecoveryPoint], has_passed: impl Fn(&RecoveryPoint) -> Option<bool>) -> Option<usize> {
     let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
     newest(Some(true)).or_else(|| newest(None))
 }
 
-fn all_but<'a>(all: Vec<&'a Point>, kept: &BTreeSet<usize>) -> Vec<&'a Point> {
+fn all_but<'a>(all: Vec<&'a RecoveryPoint>, kept: &BTreeSet<usize>) -> Vec<&'a RecoveryPoint> {
     let others = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
     others.map(|(_, point)| point).collect()
 }

@@ -1,7 +1,7 @@
 //! The rules for replication jobs, backup jobs and datasets.
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, JobOutcome, Point, Privilege, Retention,
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, JobOutcome, RecoveryPoint, Privilege, Retention,
     Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
 };
 use log_format::time::Timestamp;
@@ -174,7 +174,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
         plan.refuse_if_of_cluster()?;
-        let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
         let at_work = self.compute.open_copies_of(plan);
@@ -183,7 +183,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Removes points, and the base snapshots that their source hosts keep for incremental copies.
-    fn remove_points_and_bases(&self, owner: &str, points: Vec<&Point>) -> Decided {
+    fn remove_points_and_bases(&self, owner: &str, points: Vec<&RecoveryPoint>) -> Decided {
         if points.iter().any(|point| self.is_used_by_open_job(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
@@ -191,7 +191,7 @@ impl<'a> Rules<'a> {
         allow(are_own, "that would remove recovery points of other customers; ask an administrator of all")?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
-                |base: &&Point| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
+                |base: &&RecoveryPoint| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
             self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
         });
         Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))

@@ -10,10 +10,10 @@
 //! volume.
 
 use log_format::event::{
-    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, Privilege,
+    Event, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, Privilege,
     Problem, ProblemCode, SnapshotPurpose, SnapshotRemoved, Step,
 };
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use crate::decide::Refused;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -29,11 +29,11 @@ const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 
 impl Compute {
     /// Finds a server's snapshot by its label.
-    pub fn labelled(&self, vps: VpsId, label: &str) -> Option<&Point> {
+    pub fn labelled(&self, vps: VpsId, label: &str) -> Option<&RecoveryPoint> {
         self.labelled_points(vps).find_map(|(own, point)| (own == label).then_some(point))
     }
 
-    fn labelled_points(&self, vps: VpsId) -> impl Iterator<Item = (&str, &Point)> {
+    fn labelled_points(&self, vps: VpsId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {
         self.points_of(vps).iter().filter_map(|point| {
             if let SnapshotPurpose::Labelled(label) = &point.keeper {
                 Some((label.as_str(), point))
@@ -75,7 +75,7 @@ impl Rules<'_> {
         Ok([removed.into()].into_iter().chain(self.mark_for_removal(None, vec![snapshot(point)])).collect())
     }
 
-    pub(in crate::decide::compute) fn roll_back(&self, id: PointId) -> Decided {
+    pub(in crate::decide::compute) fn roll_back(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
         let vps = self.vps(point.vps, Privilege::VpsEdit).map_err(|refused| {
             let name = self.compute.subject_of(point).name;
@@ -140,7 +140,7 @@ impl Rules<'_> {
         let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
         let (place, keeper) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
         let (taken_at, profile) = (self.to_clock_time(self.now.log), vps.profile.clone());
-        Some(PointKept { point: Point { vps: vps.id, id, place, keeper, taken_at, profile } }.into())
+        Some(RecoveryPointKept { point: RecoveryPoint { vps: vps.id, id, place, keeper, taken_at, profile } }.into())
     }
 
     /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.

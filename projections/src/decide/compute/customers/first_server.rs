@@ -1,7 +1,7 @@
 //! What a new customer's first server gets besides its settings: the offer of its network to the
 //! customer, and copies.
 
-use log_format::event::{BackupTo, CopyEvery, Destination, Privilege, VpsOption};
+use log_format::event::{BackupTarget, ReplicationInterval, Destination, Privilege, VpsOption};
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::VpsChange;
@@ -52,21 +52,21 @@ impl Compute {
     /// The setting that gives a server such a job.
     pub fn option_that_protects(&self, vps: &Vps, is_backup: bool) -> Result<VpsOption, NoCopiesReason> {
         if is_backup {
-            return self.first_dataset().map(|name| VpsOption::Backup(BackupTo::Dataset(name.clone())));
+            return self.first_dataset().map(|name| VpsOption::Backup(BackupTarget::Dataset(name.clone())));
         }
         if self.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
             return Err(NoCopiesReason::CopiesOff);
         }
-        let option = VpsOption::CopyEvery(CopyEvery::Minutes(COPY_MINUTES));
+        let option = VpsOption::CopyEvery(ReplicationInterval::Minutes(COPY_MINUTES));
         self.has_other_host_for(vps).then_some(option).ok_or(NoCopiesReason::NoOtherHost)
     }
 
     fn first_dataset(&self) -> Result<&String, NoCopiesReason> {
         let is_open = |name: &&String| self.repository(name).is_none_or(|state| state.is_open);
         match self.defaults().map(|defaults| &defaults.backup) {
-            Some(BackupTo::Off) => Err(NoCopiesReason::BackupsOff),
-            Some(BackupTo::Dataset(name)) => Ok(name),
-            Some(BackupTo::Default) | None => {
+            Some(BackupTarget::Off) => Err(NoCopiesReason::BackupsOff),
+            Some(BackupTarget::Dataset(name)) => Ok(name),
+            Some(BackupTarget::Default) | None => {
                 self.datasets().map(|dataset| &dataset.name).find(is_open).ok_or(NoCopiesReason::NoDataset)
             }
         }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use log_format::event::{
     AccountEvent, ComputeEvent, Event, Feature, JobKind, PartitionRemoved, PartitionResumed,
-    PartitionSuspended, Point, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
+    PartitionSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
     VpsChanged, VpsNetwork, VpsPowerSet, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -30,7 +30,7 @@ pub struct Contents<'a> {
     /// Its virtual servers.
     pub servers: Vec<&'a Vps>,
     /// The snapshots, recovery points and backups of its servers, also of deleted ones.
-    pub copies: Vec<&'a Point>,
+    pub copies: Vec<&'a RecoveryPoint>,
     /// The replication and backup jobs that select the partition.
     pub jobs: Vec<&'a ScheduleState>,
     /// Its own networks.

@@ -2,7 +2,7 @@
 
 use log_format::event::{
     AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, PartitionKept,
-    PartitionPurged, PartitionRemoved, PartitionSuspended, PartitionUndeleted, Point, Privilege, Profile,
+    PartitionPurged, PartitionRemoved, PartitionSuspended, PartitionUndeleted, RecoveryPoint, Privilege, Profile,
     PurgeCause, Role, RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved,
     VpsNetwork,
 };
@@ -111,7 +111,7 @@ impl<'a> Rules<'a> {
         self.model.accounts.decide(&self.model.sessions, &Caller::SYSTEM, wanted.into(), self.now.clock)
     }
 
-    fn remove_copies(&self, copies: impl Iterator<Item = &'a Point>) -> Option<Vec<Event>> {
+    fn remove_copies(&self, copies: impl Iterator<Item = &'a RecoveryPoint>) -> Option<Vec<Event>> {
         let unused = copies.filter(|point| !self.is_used_by_open_job(point));
         let leftovers = unused.take(MAX_REMOVED_COPIES).map(snapshot).collect();
         Some(self.mark_for_removal(None, leftovers)).filter(|events| !events.is_empty())

@@ -1,6 +1,6 @@
 //! A customer's share of the cluster's tasks, and what those take that make no server.
 
-use log_format::event::{Event, JobCharged, JobKind, Point, PoolRef, Resource, Subject, VpsSpec};
+use log_format::event::{Event, JobCharged, JobKind, RecoveryPoint, PoolRef, Resource, Subject, VpsSpec};
 
 use super::quotas::taken_by;
 use crate::decide::Refused;
@@ -65,7 +65,7 @@ impl Rules<'_> {
     /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.
     pub(in crate::decide::compute) fn require_room_for_restore_test(
         &self,
-        point: &Point,
+        point: &RecoveryPoint,
         place: &PoolRef,
     ) -> Result<(), Refused> {
         if self.is_provider() {

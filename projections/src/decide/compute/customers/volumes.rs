@@ -2,7 +2,7 @@
 
 use engine_protocol::{EngineRequest, bytes_in_words};
 use log_format::event::{
-    EngineKind, Event, Feature, JobKind, Output, PointMeasured, PoolRef, Problem, ProblemCode, Resource,
+    EngineKind, Event, Feature, JobKind, Output, RecoveryPointMeasured, PoolRef, Problem, ProblemCode, Resource,
     SnapshotPurpose, Step, VolumeMeasured, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -168,7 +168,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn size_event(&self, job: &Job, output: &Output) -> Option<Event> {
         let (Output::Measured(bytes), vps) = (output, self.compute.vps(job.vps()?)?) else { return None };
         if !job.creates_server() {
-            return Some(PointMeasured { point: job.point(), bytes: *bytes }.into());
+            return Some(RecoveryPointMeasured { point: job.point(), bytes: *bytes }.into());
         }
         self.compute
             .is_size_news(vps, *bytes)

@@ -4,7 +4,7 @@ use log_format::event::{
     ComputeEvent, Event, JobKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
     VpsMoved, VpsRanAlone, VpsSpec,
 };
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::leftovers::leftover_in;
@@ -50,7 +50,7 @@ impl Rules<'_> {
         events.extend(
             wins.then(|| VpsMoved { subject: vps.subject(), to: here.clone(), mac_held_by: None }.into()),
         );
-        let left = LeftoverKind::Diverged(epoch, PointId::new(self.unique_bytes(b"left behind")));
+        let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));
         events.extend(
             self.mark_for_removal(None, vec![leftover_in(if wins { &vps.place } else { &here }, id, left)]),
         );
@@ -69,7 +69,7 @@ impl Rules<'_> {
                 ServerRemembered { vps: id, profile: self.checked_foreign_spec(&told, SYSTEM).ok()? }.into(),
             );
         }
-        let point = PointId::new(self.unique_bytes(b"left behind"));
+        let point = RecoveryPointId::new(self.unique_bytes(b"left behind"));
         let left = leftover_in(&here, id, LeftoverKind::Diverged(compute.epoch_of_deleted(id), point));
         Some([events, self.mark_for_removal(None, vec![left])].concat())
     }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, Point, Schedule,
+    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, JobKind, RecoveryPoint, Schedule,
     SnapshotPurpose, Step, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
@@ -248,9 +248,9 @@ impl Compute {
     fn failover_point<'a>(
         &self,
         vps: &Vps,
-        mut points: Vec<(&'a Point, Duration)>,
+        mut points: Vec<(&'a RecoveryPoint, Duration)>,
         Failure { since, booked, .. }: Failure<'_>,
-    ) -> Result<&'a Point, FailoverHold> {
+    ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
             self.could_take_over(vps, (*point).into()) && self.could_ask(vps, point.place.host)
         });
@@ -290,9 +290,9 @@ impl Compute {
     fn point_at_host_for_move<'a>(
         &self,
         vps: &Vps,
-        mut points: Vec<(&'a Point, Duration)>,
+        mut points: Vec<(&'a RecoveryPoint, Duration)>,
         since: Timestamp,
-    ) -> Result<&'a Point, FailoverHold> {
+    ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
             self.could_take_over(vps, (*point).into()) && !self.is_draining(point.place.host)
         });

@@ -19,7 +19,7 @@ pub enum Survival<'a> {
     /// It would wait for a person, who could start it at this place.
     NeedsPerson(Recovery<'a>, ManualReason),
     /// No other host could start it.
-    NoCopy,
+    NoReplica,
     /// It is switched off, and could start at this place.
     SwitchedOff(Recovery<'a>),
 }
@@ -51,7 +51,7 @@ impl<'a> Survival<'a> {
     pub const fn recovery(self) -> Option<Recovery<'a>> {
         match self {
             Self::FailsOver(at) | Self::NeedsPerson(at, _) | Self::SwitchedOff(at) => Some(at),
-            Self::NoCopy => None,
+            Self::NoReplica => None,
         }
     }
 }
@@ -74,7 +74,7 @@ impl Compute {
                 usable.min_by_key(|own| own.point.map(|point| self.is_outdated(point))),
                 self.failover_after(vps, failure, now),
             ) {
-                (None, _) => Survival::NoCopy,
+                (None, _) => Survival::NoReplica,
                 (Some(at), _) if !vps.is_on => Survival::SwitchedOff(at),
                 (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, ManualReason::NoMajority),
                 (Some(at), None) => Survival::NeedsPerson(at, ManualReason::Manual),

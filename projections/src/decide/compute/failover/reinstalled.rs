@@ -6,7 +6,7 @@ use log_format::event::{
     Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, JobKind, Leftover, LeftoverKind,
     Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind,
 };
-use log_format::ids::{Epoch, HostId, PointId, VpsId};
+use log_format::ids::{Epoch, HostId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
@@ -82,7 +82,7 @@ impl Compute {
         let followed = |(mut leftover, job): (Leftover, _)| {
             if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
                 let point = u128::from_be_bytes(leftover.vps.get()) ^ u128::from(at.nanos());
-                leftover.remains = LeftoverKind::Diverged(epoch, PointId::new(point.to_be_bytes()));
+                leftover.remains = LeftoverKind::Diverged(epoch, RecoveryPointId::new(point.to_be_bytes()));
             }
             (leftover, job)
         };
@@ -155,7 +155,7 @@ impl Rules<'_> {
         id: VpsId,
         epoch: Epoch,
     ) -> Vec<Event> {
-        let left = LeftoverKind::Diverged(epoch, PointId::new(self.unique_bytes(b"left behind")));
+        let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));
         self.mark_for_removal(None, vec![leftover_in(place, id, left)])
     }
 }

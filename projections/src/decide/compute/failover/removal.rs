@@ -1,6 +1,6 @@
 //! What the cluster gives up with a host, and what goes to another one.
 
-use log_format::event::{Dataset, Destination, Feature, Point, PoolRef, SnapshotPurpose, VpsSpec};
+use log_format::event::{Dataset, Destination, Feature, RecoveryPoint, PoolRef, SnapshotPurpose, VpsSpec};
 use log_format::ids::{HostId, VpsId};
 
 use crate::decide::compute::state::servers::AddedImage;
@@ -10,7 +10,7 @@ use crate::decide::compute::state::{Compute, ScheduleState};
 #[derive(Debug, Clone)]
 pub struct HostTies<'a> {
     /// Its backups, snapshots, recovery points and data left behind. The cluster forgets them.
-    pub copies: Vec<&'a Point>,
+    pub copies: Vec<&'a RecoveryPoint>,
     /// The servers whose data it would keep as left behind if it came back.
     pub abandoned: Vec<(VpsId, &'a VpsSpec)>,
     /// The datasets in its pools. Their jobs fail until they get another dataset.
@@ -31,7 +31,7 @@ impl Compute {
 
     /// What the removal of a host would concern.
     pub fn ties_of(&self, host: HostId) -> HostTies<'_> {
-        let is_copy = |point: &&Point| {
+        let is_copy = |point: &&RecoveryPoint| {
             !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
         };
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
@@ -59,7 +59,7 @@ impl Compute {
         self.has(Feature::RepositoryOutlivesHost) && self.repository(dataset).is_some()
     }
 
-    fn goes_with(&self, point: &Point, host: HostId) -> bool {
+    fn goes_with(&self, point: &RecoveryPoint, host: HostId) -> bool {
         point.place.host == host
             && !self.is_shared(&point.place)
             && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))

@@ -1,7 +1,7 @@
 //! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
 
-use log_format::event::{Actor, JobKind, Kind, Point, PoolRef, Privilege, SnapshotPurpose};
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::event::{Actor, JobKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 
 use super::automatic::FAILOVER_REASON;
 use crate::decide::Refused;
@@ -78,7 +78,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn take_over(
         &self,
         id: VpsId,
-        (to, point): (HostId, Option<PointId>),
+        (to, point): (HostId, Option<RecoveryPointId>),
         is_forced: bool,
         reason: String,
     ) -> Decided {
@@ -92,7 +92,7 @@ impl<'a> Rules<'a> {
         let is_point_named = point.is_some();
         // A server in a shared pool goes back to a recovery point only if a person names that.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
-            (self.compute.in_like_pool(vps, Needs::of(&vps.profile)), PointId::default())
+            (self.compute.in_like_pool(vps, Needs::of(&vps.profile)), RecoveryPointId::default())
         } else {
             let point = self.replica(vps, to, point)?;
             (Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) }, point.id)
@@ -171,7 +171,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a server's recovery point on a host; without `id`, the newest one.
-    fn replica(&self, vps: &'a Vps, host: HostId, id: Option<PointId>) -> Result<&'a Point, Refused> {
+    fn replica(&self, vps: &'a Vps, host: HostId, id: Option<RecoveryPointId>) -> Result<&'a RecoveryPoint, Refused> {
         let mut there = self.compute.replicas(vps).filter(|point| point.place.host == host);
         there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
             let (host, name) = (self.host_name(host), &vps.profile.name);
@@ -188,19 +188,19 @@ impl<'a> Rules<'a> {
         self.start_test_boot(self.replica(vps, host, None)?)
     }
 
-    pub(in crate::decide::compute) fn restore_test(&self, point: PointId) -> Decided {
+    pub(in crate::decide::compute) fn restore_test(&self, point: RecoveryPointId) -> Decided {
         let point = self.point(point)?;
         self.rights.need(Privilege::VpsEdit)?;
         self.start_test_boot(point)
     }
 
-    pub(in crate::decide::compute) fn start_test_boot(&self, point: &Point) -> Decided {
+    pub(in crate::decide::compute) fn start_test_boot(&self, point: &RecoveryPoint) -> Decided {
         let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
         self.require_room_for_restore_test(point, &place)?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::RestoreTest { point: point.id })
     }
 
-    pub(in crate::decide::compute) fn remove_point(&self, id: PointId) -> Decided {
+    pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
         self.rights.need(Privilege::ReplicationEdit)?;
         if self.compute.is_left_to_others(point) {
@@ -216,7 +216,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Whether an open job makes a volume from this snapshot.
-    pub(in crate::decide::compute) fn is_used_by_open_job(&self, held: &Point) -> bool {
+    pub(in crate::decide::compute) fn is_used_by_open_job(&self, held: &RecoveryPoint) -> bool {
         let uses = |job: &Job| {
             job.source_point() == Some(held.id) || (job.label().is_some() && job.point() == held.id)
         };

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, Point,
-    PointKept, PointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
+    Dataset, Destination, Event, JobEnded, JobKind, JobOutcome, Leftover, LeftoverKind, Output, RecoveryPoint,
+    RecoveryPointKept, RecoveryPointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
     VpsChanged, VpsMoved, VpsPowerSet, VpsRemoved,
 };
-use log_format::ids::{Epoch, JobId, PointId};
+use log_format::ids::{Epoch, JobId, RecoveryPointId};
 
 use super::moves::vps_moved_event;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
@@ -167,18 +167,18 @@ impl Rules<'_> {
         let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
         for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
             let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-            let point = Point { vps: vps.id, id, place, keeper, taken_at, profile };
+            let point = RecoveryPoint { vps: vps.id, id, place, keeper, taken_at, profile };
             self.keep_point_and_prune(job, point, events, leftovers);
         }
         if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
-            events.push(PointMeasured { point: job.point(), bytes: *bytes }.into());
+            events.push(RecoveryPointMeasured { point: job.point(), bytes: *bytes }.into());
         }
     }
 
     /// The events that move a server to the host of a recovery point. Each card gets back the MAC
     /// address stored in that point, since software licences are bound to it, unless another server
     /// has taken it. The IP addresses stay as they are.
-    fn takeover_events(&self, vps: &Vps, to: &PoolRef, point: PointId) -> Vec<Event> {
+    fn takeover_events(&self, vps: &Vps, to: &PoolRef, point: RecoveryPointId) -> Vec<Event> {
         let (before, mut after) = (vps.profile.clone(), vps.profile.clone());
         let mut mac_held_by = None;
         for then in self.compute.point(vps.id, point, to).iter().flat_map(|point| &point.profile.nics) {
@@ -245,7 +245,7 @@ impl Rules<'_> {
                         || job.output_of(Step::CheckArrival) == Some(&Output::Lapsed)
                     {
                         true => {
-                            LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
+                            LeftoverKind::Diverged(job.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
                         }
                         false => LeftoverKind::Volume(job.epoch),
                     };
@@ -260,14 +260,14 @@ impl Rules<'_> {
     fn keep_point_and_prune(
         &self,
         job: &Job,
-        point: Point,
+        point: RecoveryPoint,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         let dataset = self.compute.dataset_of(&point);
         let check = dataset.filter(|dataset| dataset.tests_each_backup).map(|_| self.start_test_boot(&point));
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
-        let all: Vec<&Point> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
+        let all: Vec<&RecoveryPoint> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.keeper, destination, dataset) {
             (SnapshotPurpose::Base(_), ..) => {
@@ -293,7 +293,7 @@ impl Rules<'_> {
             }
             None => Vec::new(),
         };
-        events.push(PointKept { point }.into());
+        events.push(RecoveryPointKept { point }.into());
         events.extend(checking);
     }
 
@@ -302,8 +302,8 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn surplus_backups(
         &self,
         dataset: &Dataset,
-        all: &[&Point],
-        has_passed: impl Fn(&Point) -> Option<bool>,
+        all: &[&RecoveryPoint],
+        has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
     ) -> Vec<Leftover> {
         if all.first().is_some_and(|backup| self.compute.is_left_to_others(backup)) {
             return Vec::new();
@@ -311,7 +311,7 @@ impl Rules<'_> {
         self.points_not_kept(all, &self.compute.indices_kept_by(dataset, all, has_passed))
     }
 
-    fn points_not_kept(&self, all: &[&Point], kept: &BTreeSet<usize>) -> Vec<Leftover> {
+    fn points_not_kept(&self, all: &[&RecoveryPoint], kept: &BTreeSet<usize>) -> Vec<Leftover> {
         let surplus = all
             .iter()
             .enumerate()

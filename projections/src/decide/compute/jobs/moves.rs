@@ -8,10 +8,10 @@
 //! ```
 
 use log_format::event::{
-    Event, FailoverMode, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Output, Point,
-    PointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, VpsMoved,
+    Event, FailoverMode, Feature, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Output, RecoveryPoint,
+    RecoveryPointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, VpsMoved,
 };
-use log_format::ids::PointId;
+use log_format::ids::RecoveryPointId;
 
 use super::reports::is_transient;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -151,30 +151,30 @@ impl Rules<'_> {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
-        let is_spent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
+        let is_spent = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
         let there = self.compute.points_of(vps.id).iter().filter(|point| point.place == job.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(job, vps, to) {
             leftovers.retain(|own| *own != snapshot(&point));
-            events.push(PointKept { point }.into());
+            events.push(RecoveryPointKept { point }.into());
         }
     }
 
     /// The recovery point that a move leaves on the former host, and its base on the new one. A live
     /// move takes no snapshot, so there the newest base becomes the recovery point.
-    fn points_left_by_move(&self, job: &Job, vps: &Vps, to: &PoolRef) -> Vec<Point> {
+    fn points_left_by_move(&self, job: &Job, vps: &Vps, to: &PoolRef) -> Vec<RecoveryPoint> {
         let Some(keeper) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
         let points = self.compute.points_of(vps.id);
         let Some(taken) = job.result_of(Step::LastSnapshot) else {
             let is_base =
-                |point: &&Point| point.place == job.at && point.keeper == SnapshotPurpose::Base(to.clone());
-            return Vec::from_iter(points.iter().rfind(is_base).map(|base| Point { keeper, ..base.clone() }));
+                |point: &&RecoveryPoint| point.place == job.at && point.keeper == SnapshotPurpose::Base(to.clone());
+            return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { keeper, ..base.clone() }));
         };
         let stopped_at = self.compute.taken_over_by(vps.id).map_or(taken.at, |away| away.since);
         let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), vps.profile.clone());
-        let point = Point { vps: vps.id, id, place: job.at.clone(), keeper, taken_at, profile };
+        let point = RecoveryPoint { vps: vps.id, id, place: job.at.clone(), keeper, taken_at, profile };
         let base =
-            Point { place: to.clone(), keeper: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
+            RecoveryPoint { place: to.clone(), keeper: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
         vec![point, base]
     }
 
@@ -184,7 +184,7 @@ impl Rules<'_> {
         if let Some(remains) = job.remains_without_data() {
             remains
         } else if job.has_switched() && !job.is_live() && job.output_of(Step::Start).is_none() {
-            LeftoverKind::Diverged(job.epoch, PointId::new(self.unique_bytes(b"left behind")))
+            LeftoverKind::Diverged(job.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
         } else {
             LeftoverKind::Volume(job.epoch)
         }

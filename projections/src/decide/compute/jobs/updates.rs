@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchWork, CommandRun, Event, Feature, GuestAccess,
-    JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, Point, Privilege, Problem, ProblemCode,
+    JobDeadlineSet, JobKind, JobOutcome, JobPlanned, Output, RecoveryPoint, Privilege, Problem, ProblemCode,
     SnapshotPurpose, Step, BatchItem, BatchItemState, UpdateCommand, UpdateDefined,
 };
 use log_format::ids::{SecretId, VpsId};
@@ -93,8 +93,8 @@ impl Compute {
     }
 
     /// The snapshot that an update has taken, while it is kept.
-    pub fn snapshot_before(&self, job: &Job) -> Option<&Point> {
-        let is_labelled = |point: &&Point| matches!(point.keeper, SnapshotPurpose::Labelled(_));
+    pub fn snapshot_before(&self, job: &Job) -> Option<&RecoveryPoint> {
+        let is_labelled = |point: &&RecoveryPoint| matches!(point.keeper, SnapshotPurpose::Labelled(_));
         self.points_of(job.vps()?).iter().filter(is_labelled).find(|point| point.id == job.point())
     }
 
@@ -116,7 +116,7 @@ impl Compute {
     }
 
     /// When the cluster removes a snapshot by itself.
-    pub fn expiry_of(&self, point: &Point) -> Option<Timestamp> {
+    pub fn expiry_of(&self, point: &RecoveryPoint) -> Option<Timestamp> {
         let is_ours =
             matches!(point.keeper, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
         is_ours.then(|| point.taken_at.after(SNAPSHOT_LASTS))
@@ -125,7 +125,7 @@ impl Compute {
     pub(in crate::decide::compute) fn expired_snapshots(
         &self,
         now: Timestamp,
-    ) -> impl Iterator<Item = &Point> {
+    ) -> impl Iterator<Item = &RecoveryPoint> {
         let all = self.servers().flat_map(|vps| self.points_of(vps.id));
         all.filter(move |point| self.expiry_of(point).is_some_and(|at| at <= now))
     }

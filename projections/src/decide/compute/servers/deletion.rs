@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef, Privilege,
+    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
     Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, VpsAdded, VpsKept, VpsPurged,
     VpsRemoved, VpsSpec, VpsUndeleted,
 };
@@ -38,7 +38,7 @@ impl Compute {
     /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
     pub fn empties_image(&self, job: &Job) -> bool {
         let mut points = job.vps().into_iter().flat_map(|id| self.points_of(id));
-        let is_read = |point: &Point| self.open_jobs().any(|other| other.source_point() == Some(point.id));
+        let is_read = |point: &RecoveryPoint| self.open_jobs().any(|other| other.source_point() == Some(point.id));
         job.work == JobKind::Delete
             && job.result_of(Step::Snapshot).is_none()
             && !points.any(|point| point.place == job.at && (self.is_unseen(point) || is_read(point)))
@@ -114,7 +114,7 @@ impl<'a> Rules<'a> {
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
         let last = self.last_point_of(job, vps);
         let has_own_data = job.keeps_deleted() && (is_abandoned || job.result_of(Step::Snapshot).is_some());
-        let stays = |point: &&Point| match point.keeper {
+        let stays = |point: &&RecoveryPoint| match point.keeper {
             _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_) => true,
             SnapshotPurpose::Labelled(_) if has_own_data => true,
@@ -131,7 +131,7 @@ impl<'a> Rules<'a> {
             false => leftover_in(&job.at, vps.id, LeftoverKind::Volume(job.epoch)),
         }));
         let newest = has_own_data.then(|| job.point()).or(last.as_ref().map(|last| last.id));
-        events.extend(last.map(|point| PointKept { point }.into()));
+        events.extend(last.map(|point| RecoveryPointKept { point }.into()));
         let until = self.now.clock.after(KEPT_FOR);
         events.extend(newest.map(|point| VpsKept { subject: vps.subject(), point, until }.into()));
         events.push(VpsRemoved { subject: vps.subject() }.into());
@@ -140,14 +140,14 @@ impl<'a> Rules<'a> {
     }
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
-    fn last_point_of(&self, job: &Job, vps: &Vps) -> Option<Point> {
+    fn last_point_of(&self, job: &Job, vps: &Vps) -> Option<RecoveryPoint> {
         let keeper = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
         let Some(taken) = job.result_of(Step::Snapshot) else {
-            return self.compute.replicas(vps).next_back().map(|point| Point { keeper, ..point.clone() });
+            return self.compute.replicas(vps).next_back().map(|point| RecoveryPoint { keeper, ..point.clone() });
         };
         let (place, taken_at) = (job.at.clone(), self.to_clock_time(taken.at));
         let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
-        is_there.then(|| Point {
+        is_there.then(|| RecoveryPoint {
             vps: vps.id,
             id: job.point(),
             place,
@@ -209,7 +209,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a Point, Refused> {
+    fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a RecoveryPoint, Refused> {
         let (name, point) = (&kept.vps.profile.name, self.compute.point_of_kept(kept));
         if let Some(customer) = self.compute.removed_owner_of(kept.vps.id) {
             let name = &customer.name;
@@ -237,12 +237,12 @@ impl<'a> Rules<'a> {
     /// The end of an undelete.
     pub(in crate::decide::compute) fn complete_undelete(&self, vps: &Vps, leftovers: &mut Vec<Leftover>) {
         let Some(kept) = self.compute.kept.servers.get(&vps.id) else { return };
-        let is_spent = |point: &&Point| point.keeper == SnapshotPurpose::Deleted || point.id == kept.point;
+        let is_spent = |point: &&RecoveryPoint| point.keeper == SnapshotPurpose::Deleted || point.id == kept.point;
         let spent = self.compute.points_of(vps.id).iter().filter(is_spent);
         leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
     }
 
-    fn is_read_by_others(&self, point: &Point) -> bool {
+    fn is_read_by_others(&self, point: &RecoveryPoint) -> bool {
         self.compute
             .open_jobs()
             .any(|job| job.source_point() == Some(point.id) && !self.compute.is_undelete(job))

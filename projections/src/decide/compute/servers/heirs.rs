@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Leftover, LeftoverKind, Point, PoolRef, StoreKind};
-use log_format::ids::{Epoch, HostId, JobId, PointId, VpsId};
+use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef, StoreKind};
+use log_format::ids::{Epoch, HostId, JobId, RecoveryPointId, VpsId};
 
 use crate::decide::compute::state::Compute;
 
@@ -93,7 +93,7 @@ impl Compute {
     }
 
     /// A backup in a repository has the place of its dataset, but lies in no image.
-    fn snapshots_at(&self, vps: VpsId, place: &PoolRef) -> impl Iterator<Item = &Point> {
+    fn snapshots_at(&self, vps: VpsId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
         self.points_of(vps)
             .iter()
             .filter(move |point| point.place == *place && self.repository_of(point).is_none())
@@ -106,7 +106,7 @@ impl Compute {
         vps: VpsId,
         place: &PoolRef,
         heir: &PoolRef,
-    ) -> Option<(PointId, Option<JobId>)> {
+    ) -> Option<(RecoveryPointId, Option<JobId>)> {
         let is_passed_on =
             |own: &Leftover| own.place == *heir && matches!(own.remains, LeftoverKind::Image(..));
         let taken = self

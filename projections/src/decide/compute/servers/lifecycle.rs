@@ -2,10 +2,10 @@
 
 use log_format::event::{
     AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, JobKind, JobOutcome, Mac, OwnRules,
-    Point, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, VpsAdded, VpsChanged,
+    RecoveryPoint, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, VpsAdded, VpsChanged,
     VpsOption, VpsPowerSet, VpsSpec,
 };
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::placement::Needs;
 use crate::decide::compute::command::{NewClone, NewRestore, NewVps, NicRequest, SealedSetup, VpsChange};
@@ -212,7 +212,7 @@ impl<'a> Rules<'a> {
     /// backup from a repository, so there the dataset's pool only comes first.
     pub(in crate::decide::compute) fn place_for_copy_of(
         &self,
-        point: &Point,
+        point: &RecoveryPoint,
         needs: Needs<'_>,
     ) -> Result<PoolRef, Refused> {
         let own = self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..needs });
@@ -224,7 +224,7 @@ impl<'a> Rules<'a> {
 
     /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
     /// base for incremental transfers is chosen last.
-    pub(in crate::decide::compute) fn point(&self, id: PointId) -> Result<&'a Point, Refused> {
+    pub(in crate::decide::compute) fn point(&self, id: RecoveryPointId) -> Result<&'a RecoveryPoint, Refused> {
         let copies = self
             .compute
             .points()

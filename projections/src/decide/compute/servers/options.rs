@@ -2,7 +2,7 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, CopyEvery, Cpus, DEFAULT_PROCESSES,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, ReplicationInterval, Cpus, DEFAULT_PROCESSES,
     EngineKind, Mac, OtherServers, Privilege, Reachability, HealthCheckSetting, TollStop, TrunkPrefixes, Trunks,
     VpsOption, VpsSpec,
 };
@@ -294,7 +294,7 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
             _,
         ) => None,
         (VpsOption::CopyEvery(every), _) => {
-            matches!(every, CopyEvery::Minutes(minutes) if !CYCLES.contains(minutes)).then_some(NO_CYCLE)
+            matches!(every, ReplicationInterval::Minutes(minutes) if !CYCLES.contains(minutes)).then_some(NO_CYCLE)
         }
         (VpsOption::Backup(backup), _) => backup
             .dataset()

@@ -2,7 +2,7 @@
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    HostCapabilities, JobKind, Point, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
+    HostCapabilities, JobKind, RecoveryPoint, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
 };
 use log_format::ids::HostId;
 
@@ -129,7 +129,7 @@ impl Rules<'_> {
 
     /// The deleted servers of a pool go with it.
     fn purge_all_in(&self, place: &PoolRef) -> Decided {
-        let is_there = |point: &Point| point.place == *place && self.compute.is_kept_for_undelete(point);
+        let is_there = |point: &RecoveryPoint| point.place == *place && self.compute.is_kept_for_undelete(point);
         let there = self
             .compute
             .kept_servers()

@@ -3,7 +3,7 @@
 use engine_protocol::TELEPHONE_TEMPLATES;
 use ipnet::IpNet;
 use log_format::event::{
-    Feature, InboundPorts, OpenTo, Point, PortRange, PortRule, Privilege, Protocol, Source, VpsChanged,
+    Feature, InboundPorts, OpenTo, RecoveryPoint, PortRange, PortRule, Privilege, Protocol, Source, VpsChanged,
     VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -31,7 +31,7 @@ impl Compute {
 
     /// Gives a restored server the latest rules of its original. Those of an old backup would open
     /// a port again that was closed since, perhaps after a break-in.
-    pub(super) fn keep_latest_ports(&self, profile: &mut VpsSpec, point: &Point) {
+    pub(super) fn keep_latest_ports(&self, profile: &mut VpsSpec, point: &RecoveryPoint) {
         #[cfg(bug = "restore_opens_ports")]
         if log_format::planted::is_on("restore_opens_ports") {
             return profile.set(VpsOption::Ports(InboundPorts::OPEN.clone()));

@@ -2,7 +2,7 @@
 //! another customer. What does not come is recorded, and so is an alert.
 
 use log_format::event::{
-    CertificateChange, CertificateChanged, Event, ForwardSet, Point, Reachability, ReachabilityLost,
+    CertificateChange, CertificateChanged, Event, ForwardSet, RecoveryPoint, Reachability, ReachabilityLost,
     SnapshotPurpose, SourcePolicy, Subject, VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -69,7 +69,7 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn origin_of(&self, point: &Point) -> Origin<'a> {
+    pub(in crate::decide::compute) fn origin_of(&self, point: &RecoveryPoint) -> Origin<'a> {
         let is_foreign = matches!(point.keeper, SnapshotPurpose::FromSite(_))
             || self.compute.facts(point).is_none_or(|facts| facts.is_found);
         if is_foreign { Origin::Manifest(Some(point.vps)) } else { Origin::Log }

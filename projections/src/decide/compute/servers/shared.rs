@@ -1,6 +1,6 @@
 //! Shared pools: which hosts have the same one, and what follows a server between them.
 
-use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, Point, PoolRef, Step, StoreKind};
+use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, RecoveryPoint, PoolRef, Step, StoreKind};
 use log_format::ids::{HostId, VpsId};
 
 use super::placement::Needs;
@@ -17,7 +17,7 @@ pub struct Recovery<'a> {
     /// Its pool.
     pub pool: &'a str,
     /// The recovery point; `None`: the pool is shared, and has every write.
-    pub point: Option<&'a Point>,
+    pub point: Option<&'a RecoveryPoint>,
 }
 
 impl Recovery<'_> {
@@ -26,8 +26,8 @@ impl Recovery<'_> {
     }
 }
 
-impl<'a> From<&'a Point> for Recovery<'a> {
-    fn from(point: &'a Point) -> Self {
+impl<'a> From<&'a RecoveryPoint> for Recovery<'a> {
+    fn from(point: &'a RecoveryPoint) -> Self {
         Self { host: point.place.host, pool: &point.place.pool, point: Some(point) }
     }
 }

@@ -2,7 +2,7 @@
 //! that has registered last, so a copy beside its original would take the customer's calls.
 
 use log_format::event::{
-    Event, Feature, Output, Point, SnapshotPurpose, SourceState, Step, Trunks, VpsChanged, VpsOption, VpsSpec,
+    Event, Feature, Output, RecoveryPoint, SnapshotPurpose, SourceState, Step, Trunks, VpsChanged, VpsOption, VpsSpec,
 };
 use log_format::ids::VpsId;
 
@@ -58,7 +58,7 @@ impl Compute {
     /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
     /// its source has told of the deletion. A recovered cluster has only found the backups.
     fn is_accounted_for(&self, id: VpsId) -> bool {
-        let is_taken_here = |point: &Point| {
+        let is_taken_here = |point: &RecoveryPoint| {
             !matches!(point.keeper, SnapshotPurpose::FromSite(_))
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };

@@ -9,10 +9,10 @@
 //! only when the failback completes, and the former one keeps its volume as data left behind.
 
 use log_format::event::{
-    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, Point, PointKept, PoolRef, Privilege,
+    Event, JobKind, JobOutcome, JobPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
     Problem, SiteJudged, SnapshotPurpose, Step, VpsPowerSet, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{HostId, PointId, VpsId};
+use log_format::ids::{HostId, RecoveryPointId, VpsId};
 
 use crate::decide::Refused;
 use crate::decide::compute::jobs::moves::vps_moved_event;
@@ -76,7 +76,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_site_answer(
         &self,
         site: &str,
-        told: &[(VpsId, PointId)],
+        told: &[(VpsId, RecoveryPointId)],
         taken_over: Result<Vec<VpsId>, Problem>,
     ) -> Decided {
         self.target_site(site)?;
@@ -102,7 +102,7 @@ impl Rules<'_> {
         &self,
         site: &str,
         vps: &Vps,
-        told: &[(VpsId, PointId)],
+        told: &[(VpsId, RecoveryPointId)],
         taken_over: &[VpsId],
     ) -> Vec<Event> {
         let away = self.compute.sites.away.get(&vps.id);
@@ -146,7 +146,7 @@ impl Rules<'_> {
         let place = self.place_for_failback(vps, to)?;
         let steps = if place == vps.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
         let (job, label) = (self.new_job_id(), self.label_for_replaced_data(vps, "left-behind-")?);
-        let point = PointId::new(self.unique_bytes(b"failback"));
+        let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
         let mut events =
             self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
         let work = JobKind::Rollback { point, from: place.clone(), label };
@@ -205,7 +205,7 @@ impl Rules<'_> {
         }
         let (subject, keeper) = (vps.subject(), SnapshotPurpose::SentToSite(site.clone()));
         let taken_at = self.to_clock_time(self.now.log);
-        let point = Point {
+        let point = RecoveryPoint {
             vps: vps.id,
             id: last,
             place: job.at.clone(),
@@ -214,7 +214,7 @@ impl Rules<'_> {
             profile: vps.profile.clone(),
         };
         leftovers.extend(self.bases_displaced_by(&point));
-        events.push(PointKept { point }.into());
+        events.push(RecoveryPointKept { point }.into());
         events.push(
             ServerLocationSet { site, subject: subject.clone(), location: ServerLocation::Returning(last) }
                 .into(),
@@ -226,7 +226,7 @@ impl Rules<'_> {
     }
 
     /// The bases for a site that a new one makes needless, also on the server's former hosts.
-    pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &Point) -> Vec<Leftover> {
+    pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &RecoveryPoint) -> Vec<Leftover> {
         let older = self.compute.points_of(new.vps).iter().rev().filter(|point| point.keeper == new.keeper);
         older
             .skip(BASES_PER_SITE - 1)

@@ -2,7 +2,7 @@
 //! in an archive, a pool, a repository, or the message of a site.
 
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, Point, ServerRemembered, VpsOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerRemembered, VpsOption,
     VpsSpec,
 };
 use log_format::ids::VpsId;
@@ -15,7 +15,7 @@ impl Compute {
     /// The settings that this cluster has given a server: as it has them now, as its newest copy
     /// has them, or as a restored state had them.
     pub(in crate::decide::compute) fn granted_to(&self, id: VpsId) -> Option<&VpsSpec> {
-        let is_own = |point: &&Point| self.facts(point).is_some_and(|facts| !facts.is_found);
+        let is_own = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
         let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
         self.vps(id).map(|vps| &vps.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
     }
@@ -68,7 +68,7 @@ impl Compute {
     }
 
     /// The settings with which a snapshot may run.
-    pub fn guarded_settings_of(&self, point: &Point) -> VpsSpec {
+    pub fn guarded_settings_of(&self, point: &RecoveryPoint) -> VpsSpec {
         match self.facts(point).is_some_and(|facts| facts.is_found) {
             true => self.guarded(&point.profile, self.granted_to(point.vps)),
             false => point.profile.clone(),

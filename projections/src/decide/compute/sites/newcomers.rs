@@ -2,12 +2,12 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    Dataset, DatasetDefined, JobKind, OwnRules, PointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
+    Dataset, DatasetDefined, JobKind, OwnRules, RecoveryPointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
     SnapshotPurpose, Subject, VpsAdded, VpsAdopted, VpsImported, VpsOption, VpsSpec,
 };
 use log_format::ids::{Epoch, VpsId};
 
-use crate::decide::compute::command::{FoundCopy, NewImport, Newcomer, NicRequest};
+use crate::decide::compute::command::{FoundRecoveryPoint, NewImport, Newcomer, NicRequest};
 use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -252,7 +252,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn adopt_points(
         &self,
         place: &PoolRef,
-        mut found: Vec<FoundCopy>,
+        mut found: Vec<FoundRecoveryPoint>,
     ) -> Decided {
         self.need_adopted_pool(place)?;
         found.retain(|copy| self.compute.point(copy.vps, copy.point, place).is_none());
@@ -277,7 +277,7 @@ impl Rules<'_> {
             labels.extend(label.clone().map(|label| (copy.vps, label)));
             let keeper =
                 label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);
-            events.push(PointKept { point: copy.into_point(place.clone(), keeper) }.into());
+            events.push(RecoveryPointKept { point: copy.into_point(place.clone(), keeper) }.into());
         }
         if labels.len() < events.len() && self.compute.dataset(&name).is_none() {
             if MAX_SCHEDULES <= self.compute.datasets.len() {
@@ -294,17 +294,17 @@ impl Rules<'_> {
     /// Validates found copies, and sorts them by age.
     pub(in crate::decide::compute) fn checked_copies(
         &self,
-        mut found: Vec<FoundCopy>,
-    ) -> Result<Vec<FoundCopy>, Refused> {
-        if FoundCopy::MAX < found.len() {
-            return Err(Refused::Full("copies in one request", FoundCopy::MAX));
+        mut found: Vec<FoundRecoveryPoint>,
+    ) -> Result<Vec<FoundRecoveryPoint>, Refused> {
+        if FoundRecoveryPoint::MAX < found.len() {
+            return Err(Refused::Full("copies in one request", FoundRecoveryPoint::MAX));
         }
         found.sort_by_key(|copy| (copy.taken_at, copy.point));
         found.dedup_by_key(|copy| copy.point);
         found.into_iter().map(|copy| self.checked_copy(copy)).collect()
     }
 
-    pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundCopy) -> Result<FoundCopy, Refused> {
+    pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundRecoveryPoint) -> Result<FoundRecoveryPoint, Refused> {
         if MAX_FOUND_POINTS <= self.compute.points_of(copy.vps).len() {
             return Err(Refused::Full("copies of one server", MAX_FOUND_POINTS));
         }
@@ -318,6 +318,6 @@ impl Rules<'_> {
         let known = self.compute.granted_to(copy.vps).map(|spec| &spec.partition);
         let partition = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
         let spec = self.checked_foreign_spec(&copy.spec, partition)?;
-        Ok(FoundCopy { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
+        Ok(FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
     }
 }

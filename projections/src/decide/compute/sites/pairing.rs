@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Destination, FailoverPolicy, Point, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
+    Destination, FailoverPolicy, RecoveryPoint, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
     SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{Epoch, PairingId, PointId, VpsId};
+use log_format::ids::{Epoch, PairingId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use crate::decide::access::reach::allow;
@@ -55,13 +55,13 @@ impl Compute {
     }
 
     /// The recovery points of a source's server, the oldest first.
-    pub fn points_from_site(&self, vps: VpsId) -> impl DoubleEndedIterator<Item = &Point> {
+    pub fn points_from_site(&self, vps: VpsId) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
         self.points_of(vps).iter().filter(|point| matches!(point.keeper, SnapshotPurpose::FromSite(_)))
     }
 
     /// The newest snapshot of a server that a site has got.
-    pub fn last_sent_to(&self, site: &str, vps: VpsId) -> Option<&Point> {
-        let is_sent = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::SentToSite(to) if to == site);
+    pub fn last_sent_to(&self, site: &str, vps: VpsId) -> Option<&RecoveryPoint> {
+        let is_sent = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::SentToSite(to) if to == site);
         self.points_of(vps).iter().rfind(is_sent)
     }
 
@@ -71,7 +71,7 @@ impl Compute {
     }
 
     /// The finished failbacks of which a site has yet to hear.
-    pub fn returned_from(&self, site: &str) -> Vec<(VpsId, PointId)> {
+    pub fn returned_from(&self, site: &str) -> Vec<(VpsId, RecoveryPointId)> {
         let own = self.sites.away.iter().filter(|(_, away)| away.site == site);
         own.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
     }
@@ -294,7 +294,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
         self.need_to_pair()?;
         let site = self.site(name)?;
-        let is_own = |point: &&Point| matches!(&point.keeper, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
         if let Some(policy) = site.policy().filter(|_| !points.is_empty() && !with_points) {
             let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use engine_protocol::bytes_in_words;
 use log_format::event::{
-    Event, Feature, Leftover, LeftoverKind, Point, PointKept, PoolRef, SitePointExpected, SitePointReceived,
+    Event, Feature, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, SitePointExpected, SitePointReceived,
     SnapshotPurpose, SourcePolicy, StoreKind, VpsSpec,
 };
-use log_format::ids::{JobId, PointId, VpsId};
+use log_format::ids::{JobId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
 use super::newcomers::MAX_FOUND_POINTS;
 use crate::decide::Refused;
-use crate::decide::compute::command::FoundCopy;
+use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
@@ -54,13 +54,13 @@ fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
 }
 
 impl Compute {
-    fn arrival_of(&self, point: &Point) -> (Timestamp, u64) {
+    fn arrival_of(&self, point: &RecoveryPoint) -> (Timestamp, u64) {
         self.facts(point).and_then(|facts| facts.arrival).unwrap_or((point.taken_at, 0))
     }
 
     /// The recovery points of a source's server, the oldest first, each with the time before which
     /// the source cannot displace it.
-    pub fn held_points(&self, vps: VpsId, policy: &SourcePolicy) -> Vec<(&Point, Timestamp)> {
+    pub fn held_points(&self, vps: VpsId, policy: &SourcePolicy) -> Vec<(&RecoveryPoint, Timestamp)> {
         let arrivals = Vec::from_iter(self.points_from_site(vps).map(|point| self.arrival_of(point).0));
         let longer = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
         let held = self.points_from_site(vps).zip(holds(&arrivals, policy.keep_days));
@@ -70,13 +70,13 @@ impl Compute {
         .collect()
     }
 
-    fn bypassed_at(&self, point: &Point) -> Option<Timestamp> {
+    fn bypassed_at(&self, point: &RecoveryPoint) -> Option<Timestamp> {
         self.facts(point)?.bypassed_at
     }
 
     /// The newest point of a source's server, if a stream with this base does not build on it and
     /// it can be held. The source's disk may then have gone back to a time before that point.
-    pub fn point_bypassed_by(&self, vps: VpsId, base: Option<PointId>) -> Option<&Point> {
+    pub fn point_bypassed_by(&self, vps: VpsId, base: Option<RecoveryPointId>) -> Option<&RecoveryPoint> {
         let newest = self.points_from_site(vps).next_back()?;
         let held = self.points_from_site(vps).filter(|point| self.bypassed_at(point).is_some());
         let can_hold = self.has(Feature::NewerDataWins)
@@ -104,7 +104,7 @@ impl Compute {
     }
 
     /// Whether an id is that of a snapshot or a job of another server, or of an image.
-    pub(in crate::decide::compute) fn is_point_of_another(&self, id: PointId, vps: VpsId) -> bool {
+    pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, vps: VpsId) -> bool {
         let is_own = self.points_of(vps).iter().any(|point| point.id == id);
         (self.facts.contains_key(&id) && !is_own)
             || self.job(JobId::new(id.get())).is_some_and(|job| job.vps() != Some(vps))
@@ -112,7 +112,7 @@ impl Compute {
 
     /// Lets the point after a dropped one count the dropped stream too, since it may share all of
     /// that data. Only a measured size of the oldest point ends that.
-    pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &Point) {
+    pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &RecoveryPoint) {
         let mut later = self.points_from_site(dropped.vps).skip_while(|point| point.id != dropped.id).skip(1);
         let Some(next) = later.next().map(|point| point.id) else { return };
         drop(later);
@@ -158,7 +158,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn expect_point(
         &self,
         name: &str,
-        copy: &FoundCopy,
+        copy: &FoundRecoveryPoint,
         (store, keep): (StoreKind, u16),
     ) -> Decided {
         let (_, policy) = self.source(name)?;
@@ -222,21 +222,21 @@ impl Rules<'_> {
         &self,
         name: &str,
         vps: VpsId,
-        base: Option<PointId>,
+        base: Option<RecoveryPointId>,
     ) -> Decided {
         self.source(name)?;
         if self.compute.source_server(vps).is_none_or(|server| server.site != name) {
             return Err(Refused::NotFound("virtual server", vps.to_string()));
         }
         let bypassed = self.compute.point_bypassed_by(vps, base);
-        Ok(Vec::from_iter(bypassed.map(|point| PointKept { point: point.clone() }.into())))
+        Ok(Vec::from_iter(bypassed.map(|point| RecoveryPointKept { point: point.clone() }.into())))
     }
 
     /// Keeps the expected recovery point, and drops those whose time is over.
     pub(in crate::decide::compute) fn keep_received_point(
         &self,
         name: &str,
-        copy: FoundCopy,
+        copy: FoundRecoveryPoint,
         (answers_sip, keep): (bool, u16),
     ) -> Decided {
         let (_, policy) = self.source(name)?;
@@ -255,10 +255,10 @@ impl Rules<'_> {
             return Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota)));
         }
         let received = SitePointReceived { vps, point: copy.point, at, bytes, answers_sip };
-        let copy = FoundCopy { spec, taken_at: copy.taken_at.min(at), ..copy };
+        let copy = FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(at), ..copy };
         let point = copy.into_point(place, SnapshotPurpose::FromSite(name.to_owned()));
         let surplus = self.surplus_of_source(vps, policy, usize::from(keep.max(1)) - 1);
-        let kept: [Event; 2] = [PointKept { point }.into(), received.into()];
+        let kept: [Event; 2] = [RecoveryPointKept { point }.into(), received.into()];
         Ok(kept.into_iter().chain(self.mark_for_removal(None, surplus)).collect())
     }
 

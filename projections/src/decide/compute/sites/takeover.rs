@@ -5,10 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use log_format::event::{
     Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, JobKind, JobOutcome,
-    JobStarted, Nic, Point, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
+    JobStarted, Nic, RecoveryPoint, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
     SourcePolicy, Subject, Text, VpsAdded, VpsOption, VpsPowerSet, VpsSpec, ServerLocation, ServerLocationSet,
 };
-use log_format::ids::{JobId, PointId, RunId, VpsId};
+use log_format::ids::{JobId, RecoveryPointId, RunId, VpsId};
 
 use super::newcomers::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
@@ -66,8 +66,8 @@ impl Compute {
     /// The settings that the source has last sent for a server, with the name, the addresses and the
     /// trunks that it has told since. A card keeps the MAC address of the recovery point. A snapshot
     /// for a failback has the settings of this cluster, so these do not count.
-    pub fn spec_at_source(&self, point: &Point) -> VpsSpec {
-        let is_sent = |point: &&Point| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
+    pub fn spec_at_source(&self, point: &RecoveryPoint) -> VpsSpec {
+        let is_sent = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
         let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.vps).rfind(is_sent));
         let mut spec = sent.unwrap_or(point).profile.clone();
         let newest = self.points_from_site(point.vps).rfind(is_sent).unwrap_or(point);
@@ -127,7 +127,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn take_over_from_source(
         &self,
         id: VpsId,
-        point: Option<PointId>,
+        point: Option<RecoveryPointId>,
     ) -> Decided {
         self.rights.need(Privilege::VpsTakeover)?;
         self.rights.need(Privilege::VpsTakeoverForce)?;
@@ -249,7 +249,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
-        (id, point): (VpsId, PointId),
+        (id, point): (VpsId, RecoveryPointId),
         is_last: bool,
     ) -> Decided {
         let (site, policy) = self.source(name)?;
@@ -301,7 +301,7 @@ impl<'a> Rules<'a> {
         &self,
         name: &str,
         open: &[VpsId],
-        done: &[(VpsId, PointId)],
+        done: &[(VpsId, RecoveryPointId)],
     ) -> Decided {
         let (site, _) = self.source(name)?;
         let stopped = || {
@@ -313,7 +313,7 @@ impl<'a> Rules<'a> {
             subject: vps.subject(),
             location,
         };
-        let is_back = |(vps, last): &(&Vps, PointId)| {
+        let is_back = |(vps, last): &(&Vps, RecoveryPointId)| {
             done.contains(&(vps.id, *last)) && self.compute.point(vps.id, *last, &vps.place).is_some()
         };
         if let Some((vps, _)) = stopped().find(is_back) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{DataShare, Integrity, Problem, Repository};
-use log_format::ids::{PointId, VpsId};
+use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,8 @@ pub struct RestoreTestResult {
 
 /// Further details of a recovery point or backup: its order, size and last check.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct PointFacts {
+#[serde(rename = "PointFacts")]
+pub struct RecoveryPointFacts {
     /// A sequence number that is higher for newer snapshots, even if a clock was wrong.
     pub order: u64,
     /// Whether the server answered SIP when the snapshot was taken.
@@ -108,7 +109,7 @@ pub struct RepositoryState {
     /// Whether it was opened once. Until then it is made if there is none.
     pub is_open: bool,
     /// The backups that are to be removed from it, each with the time at which it expired.
-    pub expired: BTreeMap<PointId, Timestamp>,
+    pub expired: BTreeMap<RecoveryPointId, Timestamp>,
     /// Whether its backups have changed since it was last tidied.
     pub(in crate::decide::compute) needs_tidying: bool,
     /// Why it could not be tidied the last time.

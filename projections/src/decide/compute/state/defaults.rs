@@ -1,7 +1,7 @@
 //! The cluster's defaults, and which of the jobs that follow them copy each server.
 
 use log_format::event::{
-    BackupTo, CopyEvery, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
+    BackupTarget, ReplicationInterval, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
     Selection, VpsOption,
 };
 use log_format::ids::VpsId;
@@ -161,20 +161,20 @@ impl Compute {
             following.iter().find(is_customers).map(|plan| plan.schedule.name.clone())
         };
         let minutes = match vps.profile.copy_every() {
-            CopyEvery::Minutes(minutes) => Some(minutes),
-            CopyEvery::Default if !self.is_shared(&vps.place) => defaults.copy_minutes,
-            CopyEvery::Default | CopyEvery::Off => None,
+            ReplicationInterval::Minutes(minutes) => Some(minutes),
+            ReplicationInterval::Default if !self.is_shared(&vps.place) => defaults.copy_minutes,
+            ReplicationInterval::Default | ReplicationInterval::Off => None,
         };
         let is_raised = explicit
             .iter()
             .any(|plan| plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic);
         let backups = match (vps.profile.backup(), &defaults.backup) {
-            (BackupTo::Dataset(name), _) if self.dataset(name).is_some() => {
+            (BackupTarget::Dataset(name), _) if self.dataset(name).is_some() => {
                 Some(format!("{BACKUPS_IN}{name}"))
             }
-            (BackupTo::Off, _) | (_, BackupTo::Off) => None,
-            (_, BackupTo::Default) => customers(false),
-            (_, BackupTo::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
+            (BackupTarget::Off, _) | (_, BackupTarget::Off) => None,
+            (_, BackupTarget::Default) => customers(false),
+            (_, BackupTarget::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
         };
         let safety = Safety {
             copies: minutes
@@ -194,7 +194,7 @@ impl Compute {
             matches!(plan.schedule.destination, Destination::Host(host, _) if host == vps.place.host)
                 && vps.former_place.is_none()
         };
-        if vps.profile.copy_every() == CopyEvery::Default && !to_hosts().all(leaves_out) {
+        if vps.profile.copy_every() == ReplicationInterval::Default && !to_hosts().all(leaves_out) {
             safety.copies = None;
         }
         let has_own_dataset = vps.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());

@@ -309,13 +309,13 @@ impl Compute {
             ComputeEvent::JobEnded(ended) => self.apply_job_ended(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
             ComputeEvent::LeftoverRemoved(removed) => self.forget_leftover(&removed.leftover),
-            ComputeEvent::PointKept(kept) => self.keep_point(&kept.point, at),
-            ComputeEvent::PointLost(lost) => {
+            ComputeEvent::RecoveryPointKept(kept) => self.keep_point(&kept.point, at),
+            ComputeEvent::RecoveryPointLost(lost) => {
                 self.forget_points(lost.subject.id, |point| {
                     point.id == lost.point && point.place == lost.place
                 });
             }
-            ComputeEvent::PointMeasured(measured) => {
+            ComputeEvent::RecoveryPointMeasured(measured) => {
                 self.facts.entry(measured.point).and_modify(|facts| {
                     facts.bytes = Some(measured.bytes);
                     facts.arrival = facts.arrival.map(|(at, bytes)| (at, bytes.min(measured.bytes)));

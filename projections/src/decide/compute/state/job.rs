@@ -6,7 +6,7 @@ use log_format::event::{
     Actor, Destination, JobKind, JobOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
     Skip, Source, Step, Subject, Transfer, VpsSpec,
 };
-use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, PointId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, RecoveryPointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -155,7 +155,7 @@ impl Job {
     }
 
     /// The recovery point or backup from which the job creates a volume.
-    pub fn source_point(&self) -> Option<PointId> {
+    pub fn source_point(&self) -> Option<RecoveryPointId> {
         if let JobKind::Takeover { point, .. }
         | JobKind::Restore { point, .. }
         | JobKind::RestoreTest { point }
@@ -168,24 +168,24 @@ impl Job {
     }
 
     /// The id of the job's first snapshot.
-    pub const fn point(&self) -> PointId {
-        PointId::new(self.id.get())
+    pub const fn point(&self) -> RecoveryPointId {
+        RecoveryPointId::new(self.id.get())
     }
 
     /// The id of the snapshot that the step [`Step::Snapshot`] takes. A backup in a repository has
     /// another id than the snapshot that it is read from, which is removed afterwards.
-    pub fn snapshot_point(&self) -> PointId {
+    pub fn snapshot_point(&self) -> RecoveryPointId {
         if self.repository.is_some() { self.last_point() } else { self.point() }
     }
 
     /// The id of a move's second snapshot, which proves that incremental transfers work.
-    pub fn second_point(&self) -> PointId {
-        PointId::new(self.id.get().map(|byte| byte ^ 0x55))
+    pub fn second_point(&self) -> RecoveryPointId {
+        RecoveryPointId::new(self.id.get().map(|byte| byte ^ 0x55))
     }
 
     /// The id of the snapshot that a move takes after it has stopped the server.
-    pub fn last_point(&self) -> PointId {
-        PointId::new(self.id.get().map(|byte| !byte))
+    pub fn last_point(&self) -> RecoveryPointId {
+        RecoveryPointId::new(self.id.get().map(|byte| !byte))
     }
 
     /// The server id of the temporary copy that a drill test-boots.

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use log_format::event::{
     CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, JobKind, KeptUser, NetworkFence,
     NetworkPolicy, NetworkServices, PartitionDescribed, PartitionKept, PartitionTollsSet, PartitionUndeleted,
-    Point, Resource, Role, Schedule, Selection, SnapshotPurpose, VpsKept, VpsNetwork, VpsUndeleted,
+    RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, VpsKept, VpsNetwork, VpsUndeleted,
 };
-use log_format::ids::{Epoch, ImageId, PointId, VpsId};
+use log_format::ids::{Epoch, ImageId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub struct KeptServer {
     /// When its data is erased at the latest.
     pub until: Timestamp,
     /// The snapshot with its newest data. A host that was away has yet to take it.
-    pub(in crate::decide::compute) point: PointId,
+    pub(in crate::decide::compute) point: RecoveryPointId,
     /// Whether a site may still run it, or it was a source's.
     pub(in crate::decide::compute) is_of_two_clusters: bool,
     imposed: Option<Imposed>,
@@ -172,7 +172,7 @@ impl Compute {
     }
 
     /// The snapshot from which a deleted server would come back.
-    pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&Point> {
+    pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&RecoveryPoint> {
         let all = || self.points_of(kept.vps.id).iter();
         let spare = || all().rfind(|point| point.keeper == SnapshotPurpose::Deleted);
         all().find(|point| point.id == kept.point).or_else(spare)
@@ -189,7 +189,7 @@ impl Compute {
     }
 
     /// Whether a snapshot is there only so that a deletion can be undone.
-    pub fn is_kept_for_undelete(&self, point: &Point) -> bool {
+    pub fn is_kept_for_undelete(&self, point: &RecoveryPoint) -> bool {
         point.keeper == SnapshotPurpose::Deleted
             || (matches!(point.keeper, SnapshotPurpose::Labelled(_))
                 && !self.is_unseen(point)

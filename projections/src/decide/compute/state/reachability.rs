@@ -2,7 +2,7 @@
 
 use log_format::event::{
     CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, Outside,
-    Point, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, VpsOption, VpsSpec,
+    RecoveryPoint, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, VpsOption, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
 
@@ -10,7 +10,7 @@ use super::{Compute, Vps};
 use crate::alert_kinds::AlertKind;
 
 /// What a source says of its server is not this cluster's to change, nor its word.
-const fn is_of_source(point: &Point) -> bool {
+const fn is_of_source(point: &RecoveryPoint) -> bool {
     matches!(point.keeper, SnapshotPurpose::FromSite(_))
 }
 
@@ -25,7 +25,7 @@ impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
     pub(in crate::decide::compute) fn last_granted(&self, id: VpsId) -> Option<&VpsSpec> {
         let is_own =
-            |point: &&Point| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
+            |point: &&RecoveryPoint| !is_of_source(point) && self.facts(point).is_some_and(|own| !own.is_found);
         let known = self.vps(id).or_else(|| Some(&self.kept.servers.get(&id)?.vps)).map(|vps| &vps.profile);
         (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
             .or_else(|| self.customer_limits.remembered.get(&id))
@@ -41,19 +41,19 @@ impl Compute {
             ComputeEvent::VpsChanged(changed) => {
                 [&mut changed.before, &mut changed.after].into_iter().for_each(VpsSpec::drop_reachability);
             }
-            ComputeEvent::PointKept(kept) if self.shown_by(&kept.point).is_some() => {
+            ComputeEvent::RecoveryPointKept(kept) if self.shown_by(&kept.point).is_some() => {
                 kept.point.profile.drop_reachability();
             }
             _ => {}
         }
     }
 
-    fn shown_by(&self, point: &Point) -> Option<&Reachability> {
+    fn shown_by(&self, point: &RecoveryPoint) -> Option<&Reachability> {
         self.vps(point.vps).filter(|_| !is_of_source(point)).map(|vps| vps.profile.reachability())
     }
 
     /// A new snapshot, with the forwards and names that its server has.
-    pub(in crate::decide::compute) fn with_reachability(&self, point: &Point) -> Point {
+    pub(in crate::decide::compute) fn with_reachability(&self, point: &RecoveryPoint) -> RecoveryPoint {
         let mut point = point.clone();
         if let Some(own) = self.shown_by(&point) {
             point.profile.set(VpsOption::Reachability(own.clone()));

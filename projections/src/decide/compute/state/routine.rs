@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Destination, Feature, Leftover, LeftoverKind, Point, PoolRef, RoundClaimed, RoutinesAdvanced,
+    Destination, Feature, Leftover, LeftoverKind, RecoveryPoint, PoolRef, RoundClaimed, RoutinesAdvanced,
     RoutinesBegun, RunClaimed, SnapshotPurpose, SpentPointsRemoved,
 };
-use log_format::ids::{CommandId, Epoch, HostId, PointId, RunId, VpsId};
+use log_format::ids::{CommandId, Epoch, HostId, RecoveryPointId, RunId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -26,9 +26,9 @@ pub struct Routine {
     /// The run in which the server waits meanwhile.
     pub run: RunId,
     /// The id that its snapshot gets.
-    pub point: PointId,
+    pub point: RecoveryPointId,
     /// The newest recovery point.
-    pub base: PointId,
+    pub base: RecoveryPointId,
     /// The server's pool.
     pub from: PoolRef,
     /// The pool of the recovery point.
@@ -67,7 +67,7 @@ impl Compute {
         &'a self,
         vps: &'a Vps,
         job: &str,
-    ) -> Option<&'a Point> {
+    ) -> Option<&'a RecoveryPoint> {
         self.replicas(vps).rfind(|point| matches!(&point.keeper, SnapshotPurpose::Replica(own) if own == job))
     }
 
@@ -109,7 +109,7 @@ impl Compute {
             let routine = Routine {
                 job: job.clone(),
                 run,
-                point: PointId::new(derived(run, &id.get())),
+                point: RecoveryPointId::new(derived(run, &id.get())),
                 base: base.id,
                 from: vps.place.clone(),
                 to: base.place.clone(),
@@ -178,8 +178,8 @@ impl Compute {
         let Destination::AnyHost(keep) = plan.schedule.destination else { return };
         let keeper = SnapshotPurpose::Replica(routine.job.clone());
         let (place, profile) = (routine.to.clone(), vps.profile.clone());
-        let point = Point { vps: id, id: routine.point, place, keeper, taken_at: routine.at, profile };
-        let base = Point {
+        let point = RecoveryPoint { vps: id, id: routine.point, place, keeper, taken_at: routine.at, profile };
+        let base = RecoveryPoint {
             place: routine.from.clone(),
             keeper: SnapshotPurpose::Base(routine.to.clone()),
             ..point.clone()
@@ -187,8 +187,8 @@ impl Compute {
         let answered_sip = self.facts.get(&routine.base).is_some_and(|facts| facts.answered_sip);
         for (point, keep) in [(point, usize::from(keep)), (base, BASE_SNAPSHOTS_PER_TARGET)] {
             self.keep_point(&point, at);
-            let is_displaced = |peer: &&Point| peer.keeper == point.keeper && peer.place == point.place;
-            let is_read = |peer: &Point| self.open_jobs().any(|job| job.source_point() == Some(peer.id));
+            let is_displaced = |peer: &&RecoveryPoint| peer.keeper == point.keeper && peer.place == point.place;
+            let is_read = |peer: &RecoveryPoint| self.open_jobs().any(|job| job.source_point() == Some(peer.id));
             let older = self.points_of(id).iter().rev().filter(is_displaced).skip(keep);
             for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {
                 self.forget_points(id, |peer| peer.id == spent && peer.place == point.place);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, SettingsAtSource, Site, SourceState};
-use log_format::ids::{Epoch, PairingId, PointId, VpsId};
+use log_format::ids::{Epoch, PairingId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -27,11 +27,11 @@ pub struct SourceServer {
     /// The epoch in which it is received, and in which it would be taken over.
     pub epoch: Epoch,
     /// The recovery point that is on its way, or of which a part may lie in this pool.
-    pub expected: Option<(PointId, PoolRef)>,
+    pub expected: Option<(RecoveryPointId, PoolRef)>,
     /// When that point was offered.
     pub offered_at: Timestamp,
     /// The last snapshot for a failback, while the server stays stopped for that.
-    pub returning: Option<PointId>,
+    pub returning: Option<RecoveryPointId>,
     /// Whether a person had switched the server off before that failback.
     pub was_off: bool,
 }
@@ -57,7 +57,7 @@ pub struct ServerAtSite {
     /// Since when this cluster knows it.
     pub since: Timestamp,
     /// The last snapshot of a finished failback. The site has yet to remove its server.
-    pub returned: Option<PointId>,
+    pub returned: Option<RecoveryPointId>,
     /// Whether a person has switched the server off at the site.
     pub is_off: bool,
 }

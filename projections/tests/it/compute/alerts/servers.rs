@@ -183,7 +183,7 @@ fn fail_back(scene: &mut Scene) {
 
 /// Receives a recovery point that the source has just taken.
 fn receive(scene: &mut Scene, point: u8) {
-    let copy = FoundCopy { taken_at: scene.cluster.world.now, ..scene.cluster.copy_of_source(point) };
+    let copy = FoundRecoveryPoint { taken_at: scene.cluster.world.now, ..scene.cluster.copy_of_source(point) };
     scene.cluster.offer(&copy).unwrap();
     let (site, copy) = (SITE.to_owned(), Box::new(copy));
     scene.cluster.learn(RemoteReport::Received { site, copy, answers_sip: true, keep: 1 }).unwrap();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Destination, HostFault, JobKind, Point, PoolRef, SnapshotPurpose, Step};
+use log_format::event::{Destination, HostFault, JobKind, RecoveryPoint, PoolRef, SnapshotPurpose, Step};
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Compute, Job};
 
@@ -144,7 +144,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
         let is_listed =
-            |point: &&Point| self.source.state().points_of(point.vps).iter().any(|own| own.id == point.id);
+            |point: &&RecoveryPoint| self.source.state().points_of(point.vps).iter().any(|own| own.id == point.id);
         let mut backups = before.points().filter(|point| before.repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
             self.find(Check::RepositoryForgotten, format!("{} is not listed any more", describe(point)));

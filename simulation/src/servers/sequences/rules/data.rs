@@ -1,7 +1,7 @@
 //! Rule 1: the newest write exists, unless its disk is gone or a person has given it up. Data that
 //! is left behind is an alert.
 
-use log_format::event::{JobKind, Point, SnapshotPurpose, Step};
+use log_format::event::{JobKind, RecoveryPoint, SnapshotPurpose, Step};
 use log_format::ids::HostId;
 use projections::decide::Job;
 
@@ -69,7 +69,7 @@ impl World {
     }
 
     /// A person has looked at a point.
-    pub(in crate::servers::sequences) fn give_up_left_behind(&mut self, side: Side, point: &Point) {
+    pub(in crate::servers::sequences) fn give_up_left_behind(&mut self, side: Side, point: &RecoveryPoint) {
         let data = self.contents(side, point);
         self.give_up(data.as_slice(), None);
     }
@@ -101,7 +101,7 @@ impl World {
     /// customer names all his data.
     pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
         let (side, id) = server;
-        let is_named = |point: &&Point| {
+        let is_named = |point: &&RecoveryPoint| {
             matches!(point.keeper, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
         };
         let points = self.state(side).points_of(id).iter().filter(is_named);

@@ -37,7 +37,7 @@ impl World {
                 });
                 Some((at.host, data.unwrap_or(Write::MAX)))
             }
-            Survival::NeedsPerson(..) | Survival::NoCopy | Survival::SwitchedOff(_) => None,
+            Survival::NeedsPerson(..) | Survival::NoReplica | Survival::SwitchedOff(_) => None,
         };
         Some(Forecast {
             host,

@@ -15,9 +15,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
-use log_format::ids::{JobId, PairingId, PointId, VpsId};
+use log_format::ids::{JobId, PairingId, RecoveryPointId, VpsId};
 use projections::decide::{
-    FoundCopy, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_in_words, site_feed_name,
+    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_in_words, site_feed_name,
 };
 use projections::feeds::{self, Named};
 use projections::plan::manifests::found_copy;
@@ -56,7 +56,7 @@ pub(crate) struct SiteDesk {
 /// A snapshot that a source wants back, of a server with this id here.
 struct WantedSnapshot {
     vps: VpsId,
-    point: PointId,
+    point: RecoveryPointId,
     is_last: bool,
 }
 
@@ -112,7 +112,7 @@ type Place = tokio::sync::OwnedSemaphorePermit;
 /// A recovery point that the log expects.
 struct Offer {
     admission: Admission,
-    copy: FoundCopy,
+    copy: FoundRecoveryPoint,
     answers_sip: bool,
     keep: u16,
 }
@@ -209,7 +209,7 @@ impl SiteDesk {
         &self,
         site: &Site,
         open: &[VpsId],
-        done: &[(VpsId, PointId)],
+        done: &[(VpsId, RecoveryPointId)],
     ) -> Result<Vec<VpsId>, Problem> {
         let host = &self.engines.host;
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
@@ -322,7 +322,7 @@ impl SiteDesk {
         let copy = found_copy(manifest, None).filter(|_| is_usable);
         let copy =
             copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
-        let copy = FoundCopy { vps: site.other_id(copy.vps), ..copy };
+        let copy = FoundRecoveryPoint { vps: site.other_id(copy.vps), ..copy };
         drop(self.engines.report_lost_snapshots(copy.vps).await);
         let offered =
             RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
@@ -360,7 +360,7 @@ impl SiteDesk {
         if has_bypassed && !is_kept {
             self.engines.report_remote(RemoteReport::BuiltOn(site.name.clone(), vps, arrival.base)).await?;
         }
-        let copy = Box::new(FoundCopy { bytes: Some(bytes), ..offer.copy.clone() });
+        let copy = Box::new(FoundRecoveryPoint { bytes: Some(bytes), ..offer.copy.clone() });
         let (site, answers_sip, keep) = (site.name.clone(), offer.answers_sip, offer.keep);
         self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
     }
@@ -405,7 +405,7 @@ async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Resu
 }
 
 /// A transfer into this pool or out of it, as this host's engine service knows it.
-fn transfer_of(fence: Fence, point: PointId, place: &PoolRef) -> TransferRequest {
+fn transfer_of(fence: Fence, point: RecoveryPointId, place: &PoolRef) -> TransferRequest {
     TransferRequest {
         job: JobId::new(point.get()),
         fence,

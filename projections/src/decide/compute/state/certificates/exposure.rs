@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::event::{
     CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, JobKind,
-    KeysExposed, Point, Subject,
+    KeysExposed, RecoveryPoint, Subject,
 };
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
@@ -146,7 +146,7 @@ impl Compute {
         let JobKind::Restore { of, point } = job.work else { return false };
         let Some(vps) = job.vps().and_then(|id| self.vps(id)) else { return false };
         let is_of_another =
-            |copy: &Point| copy.id == point && copy.profile.partition != vps.profile.partition;
+            |copy: &RecoveryPoint| copy.id == point && copy.profile.partition != vps.profile.partition;
         // A site runs a source's server for the same people.
         vps.profile.engine == EngineKind::Lxc
             && self.source_server(vps.id).is_none()
