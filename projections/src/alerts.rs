@@ -147,7 +147,7 @@ fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
 
 /// The host that alone can see an alert's trouble, and so ends it. The alerts about a server go
 /// with it to its next host.
-fn keeper(views: &ReadModels, alert: &Alert) -> Option<HostId> {
+fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     match alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server) {
         Some(server) => alert.reporter.and(views.compute.vps(server.id)).map(|vps| vps.place.host),
         None => alert.reporter,

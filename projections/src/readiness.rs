@@ -448,11 +448,11 @@ fn backed_up<'a>(shown: Hosting<'a>, vps: &'a Vps) -> BackedUp<'a> {
     let is_outside = |point: &&RecoveryPoint| {
         let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
         repository.is_some_and(|own| own.is_outside_of(vps.place.host))
-            || matches!(point.keeper, SnapshotPurpose::SentToSite(_))
+            || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &RecoveryPoint| {
         let mut plans = shown.compute.plans_of(vps).filter(|plan| plan.schedule.is_enabled);
-        plans.any(|plan| plan.purpose() == point.keeper && !shown.is_late(point, plan.goal(vps, shown.now)))
+        plans.any(|plan| plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(vps, shown.now)))
     };
     BackedUp {
         vps,

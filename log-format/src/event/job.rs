@@ -61,7 +61,8 @@ pub enum JobKind {
         /// The pool that receives the copy.
         to: PoolRef,
         /// Why the copy is kept: as a recovery point or as a backup.
-        keeper: SnapshotPurpose,
+        #[serde(rename = "keeper")]
+        purpose: SnapshotPurpose,
         /// The bandwidth limit in Mbit/s; `None`: no limit.
         limit_mbps: Option<u32>,
     },
@@ -163,7 +164,7 @@ impl JobKind {
             Self::Clone { .. } => "clone",
             Self::Restore { .. } => "restore",
             Self::Delete => "delete",
-            Self::Copy { keeper: SnapshotPurpose::Backup(_), .. } => "backup",
+            Self::Copy { purpose: SnapshotPurpose::Backup(_), .. } => "backup",
             Self::Copy { .. } => "replicate",
             Self::Move { .. } => "move",
             Self::Takeover { .. } => "takeover",

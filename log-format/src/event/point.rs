@@ -17,18 +17,19 @@ pub struct RecoveryPointLost {
     /// The host and pool that held the snapshot.
     pub place: PoolRef,
     /// Why the snapshot was kept.
-    pub keeper: SnapshotPurpose,
+    #[serde(rename = "keeper")]
+    pub purpose: SnapshotPurpose,
     /// When the snapshot was taken.
     pub taken_at: Timestamp,
 }
 
 impl RecoveryPointLost {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, point, place, keeper, taken_at } = self;
+        let Self { subject, point, place, purpose, taken_at } = self;
         subject.list_fields(out);
         out.word("point", point);
         place.list_fields(out);
-        out.word("kept_as", keeper.name());
+        out.word("kept_as", purpose.name());
         out.word("taken_at", taken_at);
     }
 }
@@ -59,18 +60,19 @@ pub struct RecoveryPointTested {
     /// The host that holds the snapshot.
     pub host: HostId,
     /// Why the snapshot is kept.
-    pub keeper: SnapshotPurpose,
+    #[serde(rename = "keeper")]
+    pub purpose: SnapshotPurpose,
     /// Why the check failed; `None`: it passed.
     pub problem: Option<Problem>,
 }
 
 impl RecoveryPointTested {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, point, host, keeper, problem } = self;
+        let Self { subject, point, host, purpose, problem } = self;
         subject.list_fields(out);
         out.word("point", point);
         out.word("host", host);
-        out.word("kept_as", keeper.name());
+        out.word("kept_as", purpose.name());
         out.word("passed", problem.is_none());
         problem.iter().for_each(|problem| problem.list_fields(out));
     }

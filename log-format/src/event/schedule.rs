@@ -54,7 +54,8 @@ pub struct RecoveryPoint {
     /// The host and pool that hold the snapshot.
     pub place: PoolRef,
     /// Why the snapshot is kept.
-    pub keeper: SnapshotPurpose,
+    #[serde(rename = "keeper")]
+    pub purpose: SnapshotPurpose,
     /// When the snapshot was taken.
     pub taken_at: Timestamp,
     /// The server's settings when the snapshot was taken.
@@ -70,12 +71,12 @@ pub struct RecoveryPointKept {
 
 impl RecoveryPointKept {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let RecoveryPoint { vps, id, place, keeper, taken_at, profile } = &self.point;
+        let RecoveryPoint { vps, id, place, purpose, taken_at, profile } = &self.point;
         out.string("vps", &profile.name);
         out.word("id", vps);
         out.word("point", id);
         place.list_fields(out);
-        out.word("kept_as", keeper.name());
+        out.word("kept_as", purpose.name());
         out.word("taken_at", taken_at);
     }
 }

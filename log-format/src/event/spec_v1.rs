@@ -56,7 +56,8 @@ pub(crate) struct RecoveryPointKept1 {
     vps: VpsId,
     id: RecoveryPointId,
     place: PoolRef,
-    keeper: SnapshotPurpose,
+    #[serde(rename = "keeper")]
+    purpose: SnapshotPurpose,
     taken_at: Timestamp,
     profile: VpsSpec1,
 }
@@ -110,7 +111,7 @@ impl From<VpsChanged1> for VpsChanged {
 }
 
 impl From<RecoveryPointKept1> for RecoveryPointKept {
-    fn from(RecoveryPointKept1 { vps, id, place, keeper, taken_at, profile }: RecoveryPointKept1) -> Self {
-        Self { point: RecoveryPoint { vps, id, place, keeper, taken_at, profile: profile.into() } }
+    fn from(RecoveryPointKept1 { vps, id, place, purpose, taken_at, profile }: RecoveryPointKept1) -> Self {
+        Self { point: RecoveryPoint { vps, id, place, purpose, taken_at, profile: profile.into() } }
     }
 }

@@ -238,7 +238,7 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
 fn has_never_been_copied(shown: Hosting<'_>, vps: &Vps) -> bool {
     let is_copy = |point: &RecoveryPoint| {
         matches!(
-            point.keeper,
+            point.purpose,
             SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_)
         )
     };

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 
 use super::own::{FailingTask, failing_tasks};
 use super::{
-    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts, keeper,
+    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts, responsible_host,
     readiness, remotes, routes, servers,
 };
 use crate::cluster_view::ClusterView;
@@ -55,7 +55,7 @@ fn findings_about(
 /// Whether no host can end an alert: its server is deleted, or its reporter was removed.
 pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
     let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
-    alert.reporter.is_some() && !keeper(views, alert).is_some_and(is_member)
+    alert.reporter.is_some() && !responsible_host(views, alert).is_some_and(is_member)
 }
 
 /// The open alerts, the gravest first. One whose beginning is not known has the time zero.
@@ -80,7 +80,7 @@ pub fn open_about(
         alert.since = log.get(&alert.id).map_or(alert.since, |open| open.alert.since);
     }
     // What a dead host has reported may be over; the alert about that host stands for it.
-    let is_current = |alert: &&Alert| keeper(views, alert).is_some_and(|host| shown.is_active(host));
+    let is_current = |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| shown.is_active(host));
     alerts.extend(log.open().map(|open| &open.alert).filter(is_current).cloned());
     let mut ids = BTreeSet::new();
     alerts.retain(|alert| ids.insert(alert.id.clone()));

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{About, AlertKind, Findings, audio, disks, keeper, with_servers};
+use super::{About, AlertKind, Findings, audio, disks, responsible_host, with_servers};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Vps, VpsState};
 use crate::read::Hosting;
@@ -173,7 +173,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         phones::find(System { about, listing, advice, is_out: false }, phones, &mut findings);
     }
     for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
-        if keeper(shown.views, alert) == Some(this) {
+        if responsible_host(shown.views, alert) == Some(this) {
             findings.adopted.insert(alert.id.clone());
         }
         if is_out_of_sight(shown, this, facts, alert) {

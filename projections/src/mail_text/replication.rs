@@ -83,10 +83,10 @@ impl Writer<'_> {
 
     fn restore_test_mail(
         &self,
-        RecoveryPointTested { subject, point, host, keeper, problem }: &RecoveryPointTested,
+        RecoveryPointTested { subject, point, host, purpose, problem }: &RecoveryPointTested,
         at: Timestamp,
     ) -> RenderedMail {
-        let (title, what, page) = purpose_words_and_page(keeper);
+        let (title, what, page) = purpose_words_and_page(purpose);
         let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
         let mail = match problem {
             Some(problem) => self
@@ -106,7 +106,7 @@ impl Writer<'_> {
     }
 
     fn lost_snapshot_mail(&self, entry: &Envelope, lost: &RecoveryPointLost, at: Timestamp) -> RenderedMail {
-        let (title, what, page) = purpose_words_and_page(&lost.keeper);
+        let (title, what, page) = purpose_words_and_page(&lost.purpose);
         let (name, host) = (visible(&lost.subject.name), self.host_name(lost.place.host));
         let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost).count();
         let lead = format!(
@@ -146,8 +146,8 @@ impl Writer<'_> {
 }
 
 /// The words for a snapshot's purpose in a title and in a sentence, and its console page.
-const fn purpose_words_and_page(keeper: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
-    match keeper {
+const fn purpose_words_and_page(purpose: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
+    match purpose {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
         SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/servers"),
         SnapshotPurpose::Replica(_)

@@ -27,7 +27,7 @@ impl Manifests<'_> {
     pub fn of_point(self, point: &RecoveryPoint) -> Manifest {
         Manifest {
             point: Some(point.id),
-            label: if let SnapshotPurpose::Labelled(label) = &point.keeper {
+            label: if let SnapshotPurpose::Labelled(label) = &point.purpose {
                 Some(label.clone())
             } else {
                 None

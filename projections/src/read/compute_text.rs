@@ -657,12 +657,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::RecoveryPointKept(kept) => {
-            let (name, keeper) = (named(&kept.point.profile.name), purpose(&kept.point.keeper));
-            format!("A snapshot of {name} is kept on {} as {keeper}.", host(kept.point.place.host))
+            let (name, purpose) = (named(&kept.point.profile.name), purpose_text(&kept.point.purpose));
+            format!("A snapshot of {name} is kept on {} as {purpose}.", host(kept.point.place.host))
         }
         ComputeEvent::RecoveryPointLost(lost) => {
-            let (name, keeper) = (named(&lost.subject.name), purpose(&lost.keeper));
-            format!("A snapshot of {name} that was kept as {keeper} is gone from {}.", host(lost.place.host))
+            let (name, purpose) = (named(&lost.subject.name), purpose_text(&lost.purpose));
+            format!("A snapshot of {name} that was kept as {purpose} is gone from {}.", host(lost.place.host))
         }
         ComputeEvent::RecoveryPointMeasured(measured) => {
             format!(
@@ -806,7 +806,7 @@ fn describe_job_start(
         JobKind::Clone { .. } => format!("make the clone {name}"),
         JobKind::Restore { .. } => format!("restore {name}"),
         JobKind::Delete => format!("delete {name}"),
-        JobKind::Copy { keeper: SnapshotPurpose::SentToSite(site), .. } => {
+        JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } => {
             format!("replicate {name} to {}", named(site))
         }
         JobKind::Import => format!("import {name}"),
@@ -864,13 +864,13 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
 }
 
 /// Why a snapshot is kept.
-const fn purpose(keeper: &log_format::event::SnapshotPurpose) -> &'static str {
+const fn purpose_text(purpose: &log_format::event::SnapshotPurpose) -> &'static str {
     use log_format::event::SnapshotPurpose as P;
-    match keeper {
+    match purpose {
         P::Diverged => "the data from before its takeover",
         P::SentToSite(_) => "the base of the replication to a site",
         P::FromSite(_) => "a source's recovery point",
         P::Deleted => "the data of a deleted server",
-        P::Replica(_) | P::Backup(_) | P::Base(_) | P::Labelled(_) => keeper.name(),
+        P::Replica(_) | P::Backup(_) | P::Base(_) | P::Labelled(_) => purpose.name(),
     }
 }

@@ -53,7 +53,7 @@ impl<'a> Hosting<'a> {
         self.compute
             .points_of(vps.id)
             .iter()
-            .filter(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)))
+            .filter(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)))
     }
 
     /// Whether a point's timestamp lies in the future, because a host's clock was ahead.

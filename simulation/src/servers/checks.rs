@@ -312,22 +312,22 @@ fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<S
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
 fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
     let is_kept =
-        |point: &&RecoveryPoint| matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
+        |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
     for old in before.iter().filter(is_kept).filter(|old| state.point(old.vps, old.id, &old.place).is_none())
     {
         let is_cause = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::VpsRemoved(removed) if removed.subject.id == old.vps
-                && matches!(old.keeper, SnapshotPurpose::Replica(_)))
+                && matches!(old.purpose, SnapshotPurpose::Replica(_)))
         };
         // A job's recovery points may move to another host with their server.
-        let may_move = matches!(old.keeper, SnapshotPurpose::Replica(_));
+        let may_move = matches!(old.purpose, SnapshotPurpose::Replica(_));
         // Another job may replace one that follows the defaults, and a person may switch those off.
-        let is_of_defaults = matches!(&old.keeper, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
+        let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(job) if state.plan(job).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
             && state.vps(old.vps).is_some_and(|vps| vps.safety.copies.is_none() && !is_copied(state, vps));
         let is_peer = |new: &&RecoveryPoint| {
-            (new.keeper == old.keeper && (may_move || new.place == old.place))
-                || (is_of_defaults && matches!(new.keeper, SnapshotPurpose::Replica(_)))
+            (new.purpose == old.purpose && (may_move || new.place == old.place))
+                || (is_of_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
         };
         let is_older =
             |peer: &RecoveryPoint| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);

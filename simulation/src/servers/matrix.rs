@@ -210,7 +210,7 @@ pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -
 
 fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<JobId, Violation> {
     let vps = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
-    let backup = plain.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
+    let backup = plain.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
     let takeover = |is_forced| ComputeCommand::Takeover {
         vps,

@@ -16,7 +16,7 @@ pub(super) fn partition_contents(contents: &Contents<'_>) -> PartitionContents {
     let Contents { servers, copies, jobs, networks, users, roles, tokens } = contents;
     let copies = copies
         .iter()
-        .filter(|point| !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
+        .filter(|point| !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
     PartitionContents {
         servers: servers.iter().map(|vps| vps.profile.name.clone()).collect(),
         copies: copies.count(),

@@ -98,7 +98,7 @@ impl<'a> ComputeView<'a> {
             self.compute.recoveries(vps).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {
             let mut points = self.compute.points_of(vps.id).iter();
-            Some(points.rfind(|point| matches!(point.keeper, SnapshotPurpose::SentToSite(_)))?.taken_at)
+            Some(points.rfind(|point| matches!(point.purpose, SnapshotPurpose::SentToSite(_)))?.taken_at)
         })
     }
 

@@ -29,11 +29,11 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn point(self, point: &event::RecoveryPoint) -> Point {
-        let keeper = if let SnapshotPurpose::Replica(name)
+        let purpose = if let SnapshotPurpose::Replica(name)
         | SnapshotPurpose::Backup(name)
         | SnapshotPurpose::SentToSite(name)
         | SnapshotPurpose::FromSite(name)
-        | SnapshotPurpose::Labelled(name) = &point.keeper
+        | SnapshotPurpose::Labelled(name) = &point.purpose
         {
             Some(name.clone())
         } else {
@@ -45,8 +45,8 @@ impl ComputeView<'_> {
             vps_exists: self.compute.vps(point.vps).is_some(),
             original_vps_id: self.compute.original_of(self.first_self(point)).to_string(),
             engine: point.profile.engine.name().into(),
-            kind: point.keeper.name().into(),
-            keeper,
+            kind: point.purpose.name().into(),
+            keeper: purpose,
             repository: self.compute.repository_of(point).cloned(),
             host: self.host(point.place.host),
             pool: point.place.pool.clone(),
@@ -56,7 +56,7 @@ impl ComputeView<'_> {
             size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
             check: self.restore_test_result(point),
             outdated: self.compute.is_outdated(point)
-                && matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
+                && matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
             unseen: self.compute.is_unseen(point),
         }
     }
@@ -66,7 +66,7 @@ impl ComputeView<'_> {
         let last = self.compute.restore_test_of(point);
         let state = match last {
             _ if self.compute.is_being_tested(point.id)
-                && !matches!(point.keeper, SnapshotPurpose::Base(_)) =>
+                && !matches!(point.purpose, SnapshotPurpose::Base(_)) =>
             {
                 CheckState::Running
             }

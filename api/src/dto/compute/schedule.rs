@@ -163,7 +163,7 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn dataset(self, dataset: &event::Dataset) -> Dataset {
-        let keeper = SnapshotPurpose::Backup(dataset.name.clone());
+        let purpose = SnapshotPurpose::Backup(dataset.name.clone());
         Dataset {
             name: dataset.name.clone(),
             host: self.host(dataset.place.host),
@@ -174,7 +174,7 @@ impl ComputeView<'_> {
             keep_weekly: dataset.retention.weekly,
             keep_monthly: dataset.retention.monthly,
             check: dataset.tests_each_backup,
-            backups: self.compute.points().filter(|point| point.keeper == keeper).count(),
+            backups: self.compute.points().filter(|point| point.purpose == purpose).count(),
             repository: self.compute.repository(&dataset.name).map(|state| DatasetRepository {
                 location: escape_for_display(&state.repository.location),
                 open: state.is_open,

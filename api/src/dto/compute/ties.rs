@@ -20,7 +20,7 @@ impl ComputeView<'_> {
     pub(super) fn ties(self, host: HostId) -> Vec<HostTie> {
         let ties = self.compute.ties_of(host);
         let copies = ties.copies.iter().map(|point| {
-            let kind = match point.keeper {
+            let kind = match point.purpose {
                 _ if self.compute.is_unseen(point) => TieKind::LeftBehind,
                 SnapshotPurpose::Diverged => TieKind::LeftBehind,
                 SnapshotPurpose::Backup(_) => TieKind::Backups,

@@ -310,7 +310,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
 fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint]) -> HoldingAdopted {
     let mut listed = HoldingAdopted::default();
     for point in copies.iter().filter_map(|copy| compute.point(copy.vps, copy.point, place)) {
-        if let SnapshotPurpose::Backup(dataset) = &point.keeper {
+        if let SnapshotPurpose::Backup(dataset) = &point.purpose {
             listed.backups += 1;
             (listed.dataset, listed.newest_backup) = (Some(dataset.clone()), Some(point.id.to_string()));
         } else {

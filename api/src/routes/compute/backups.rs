@@ -155,7 +155,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
             None => views.compute.is_of_deleted_server_named(point, typed) || VpsId::parse(typed) == Some(point.vps),
         };
         let mut all: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.partition)).collect();
-        all.retain(|point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
+        all.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|asked| asked == name)));
         all.retain(|point| vps.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);

@@ -186,7 +186,7 @@ pub(super) fn readable_point(
     let best = copies.min_by_key(|point| {
         (
             !shown.is_active(point.place.host),
-            matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)),
+            matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)),
         )
     });
     Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)

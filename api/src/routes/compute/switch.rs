@@ -34,7 +34,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         let own = views.compute.vps(vps);
         let is_inherited = |point: &&RecoveryPoint| {
             point.vps != vps
-                && point.keeper == SnapshotPurpose::Diverged
+                && point.purpose == SnapshotPurpose::Diverged
                 && own.is_some_and(|own| views.compute.belongs_to(point, own))
         };
         let points = views

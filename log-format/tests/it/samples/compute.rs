@@ -101,10 +101,10 @@ fn wide_specs() -> Vec<Event> {
     let addresses = vec![address("WAN", "192.0.2.20"), address("WAN6", "2001:db8::20")];
     let second = Nic { number: 1, mac: Mac([2, 0xab, 0xcd, 0, 0, 2]), addresses };
     let wide = VpsSpec { nics: [plain.nics.clone(), vec![second]].concat(), ..plain.clone() };
-    let (keeper, profile) = (SnapshotPurpose::Diverged, wide.clone());
+    let (purpose, profile) = (SnapshotPurpose::Diverged, wide.clone());
     let with_cards = [
         VpsChanged { vps: VPS, after: wide.clone(), before: plain.clone(), is_live: false }.into(),
-        RecoveryPointKept { point: RecoveryPoint { vps: VPS, id: POINT, place: place(2), keeper, taken_at: AT, profile } }
+        RecoveryPointKept { point: RecoveryPoint { vps: VPS, id: POINT, place: place(2), purpose, taken_at: AT, profile } }
             .into(),
         VpsAdded { vps: VPS, profile: wide, place: place(1), is_on: true }.into(),
     ];
@@ -174,7 +174,7 @@ fn servers() -> Vec<Event> {
 fn works() -> Vec<Event> {
     let password = Some(Sealed { key: SecretId::new([0xb2; 16]), bytes: vec![0xc3; 40] });
     let pool = |site| JobKind::MakePool { kind: StoreKind::Btrfs, site };
-    let keeper = SnapshotPurpose::Replica("offsite".to_owned());
+    let purpose = SnapshotPurpose::Replica("offsite".to_owned());
     let works = [
         pool(PoolSite::Default),
         pool(PoolSite::Loop(8 << 30)),
@@ -184,7 +184,7 @@ fn works() -> Vec<Event> {
         JobKind::Clone { original: VPS },
         JobKind::Restore { of: VPS, point: POINT },
         JobKind::Delete,
-        JobKind::Copy { run: RUN, to: place(2), keeper, limit_mbps: Some(100) },
+        JobKind::Copy { run: RUN, to: place(2), purpose, limit_mbps: Some(100) },
         JobKind::Move { to: place(2) },
         JobKind::Takeover { to: place(2), point: POINT, is_forced: true, reason: "fire".to_owned() },
         JobKind::RestoreTest { point: POINT },
@@ -266,7 +266,7 @@ fn schedules() -> Vec<Event> {
 /// The kinds of level 5.
 fn findings() -> Vec<Event> {
     let (network, host) = (|| "LAN".to_owned(), HostId::new(2));
-    let (keeper, problem) = (
+    let (purpose, problem) = (
         || SnapshotPurpose::Backup("vault".to_owned()),
         Problem::new(ProblemCode::EngineFailed, "it failed"),
     );
@@ -278,10 +278,10 @@ fn findings() -> Vec<Event> {
     let others = [
         JobPlanned { job: JOB, steps, cause: Some(problem.clone()) }.into(),
         NetworkClassified { network: network(), is_own: true }.into(),
-        RecoveryPointLost { subject: subject(), point: POINT, place: place(2), keeper: keeper(), taken_at: AT }
+        RecoveryPointLost { subject: subject(), point: POINT, place: place(2), purpose: purpose(), taken_at: AT }
             .into(),
         RecoveryPointMeasured { point: POINT, bytes: 541 << 20 }.into(),
-        RecoveryPointTested { subject: subject(), point: POINT, host, keeper: keeper(), problem: Some(problem) }
+        RecoveryPointTested { subject: subject(), point: POINT, host, purpose: purpose(), problem: Some(problem) }
             .into(),
         SlotsReset { schedule: "offsite".to_owned(), after: AT, first: Some(AT) }.into(),
     ];

@@ -554,7 +554,7 @@ impl Compute {
         let is_elsewhere = |point: &&RecoveryPoint| point.place.host != vps.place.host;
         self.points_of(vps.id)
             .iter()
-            .filter(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)))
+            .filter(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)))
             .filter(is_elsewhere)
     }
 

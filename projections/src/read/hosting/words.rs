@@ -73,7 +73,7 @@ impl<'a> Hosting<'a> {
                 )
             }
             ProtectionGap::RestoreTestFailed(point, problem) => {
-                let what = if matches!(point.keeper, SnapshotPurpose::Backup(_)) {
+                let what = if matches!(point.purpose, SnapshotPurpose::Backup(_)) {
                     "backup"
                 } else {
                     "recovery point"

@@ -167,8 +167,8 @@ fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_awa
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
     cluster.grant(set_option(cluster.pbx, VpsOption::CopyEvery(ReplicationInterval::Off)));
     cluster.settle_copies();
-    let keepers = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.keeper));
-    assert_eq!(keepers, [SnapshotPurpose::Replica("geo".to_owned())]);
+    let purposes = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.purpose));
+    assert_eq!(purposes, [SnapshotPurpose::Replica("geo".to_owned())]);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
     cluster.grant(set_option(cluster.pbx, VpsOption::Failover(OwnFailover::Manual)));
@@ -201,7 +201,7 @@ fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
     cluster.grant(ComputeCommand::SetDefaults(change));
     cluster.settle_copies();
     assert!(
-        cluster.state().points().any(|point| point.keeper == SnapshotPurpose::Backup("vault".to_owned()))
+        cluster.state().points().any(|point| point.purpose == SnapshotPurpose::Backup("vault".to_owned()))
     );
     cluster.refuse(
         ComputeCommand::RemoveDataset("vault".to_owned(), true),

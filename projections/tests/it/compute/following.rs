@@ -25,9 +25,9 @@ impl Cluster {
     }
 
     /// The kinds of snapshots on a host, the oldest first.
-    fn keepers(&self, host: HostId) -> Vec<SnapshotPurpose> {
+    fn purposes(&self, host: HostId) -> Vec<SnapshotPurpose> {
         let there = self.state().points().filter(|point| point.place.host == host);
-        there.map(|point| point.keeper.clone()).collect()
+        there.map(|point| point.purpose.clone()).collect()
     }
 }
 
@@ -53,9 +53,9 @@ fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes
     assert_eq!(cluster.start_copy(), (ONE, Some(common)));
     assert_eq!(cluster.targets(), [THREE], "the only copy stays until the new one is whole");
     cluster.work_until(None);
-    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, replica()]);
-    assert_eq!(cluster.keepers(TWO), [replica(), base_for(ONE)]);
-    assert_eq!(cluster.keepers(THREE), []);
+    assert_eq!(cluster.purposes(ONE), [SnapshotPurpose::Diverged, replica()]);
+    assert_eq!(cluster.purposes(TWO), [replica(), base_for(ONE)]);
+    assert_eq!(cluster.purposes(THREE), []);
 }
 
 #[test]
@@ -69,8 +69,8 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
     cluster.clean(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
     cluster.work_until(None);
-    assert_eq!(cluster.keepers(ONE), [SnapshotPurpose::Diverged, base_for(TWO), base_for(TWO)]);
-    assert_eq!(cluster.keepers(TWO), [replica(), replica()]);
+    assert_eq!(cluster.purposes(ONE), [SnapshotPurpose::Diverged, base_for(TWO), base_for(TWO)]);
+    assert_eq!(cluster.purposes(TWO), [replica(), replica()]);
 }
 
 #[test]

@@ -227,5 +227,5 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
         cluster.report(ONE, planned.report(Ok(EngineResponse::Done)).unwrap());
     }
     assert_eq!(cluster.leases(ONE), (0, 1));
-    assert!(cluster.state().points().any(|point| point.keeper == SnapshotPurpose::Diverged));
+    assert!(cluster.state().points().any(|point| point.purpose == SnapshotPurpose::Diverged));
 }

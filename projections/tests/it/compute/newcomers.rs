@@ -77,8 +77,8 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
     let copies =
         RemoteCommand::AdoptPoints(main_pool(TWO), vec![labelled(1), labelled(2), found(8, 3, &new.spec)]);
     cluster.ask_remote(copies.clone()).unwrap();
-    let keepers = Vec::from_iter(cluster.state().points().map(|point| point.keeper.clone()));
+    let purposes = Vec::from_iter(cluster.state().points().map(|point| point.purpose.clone()));
     let backup = SnapshotPurpose::Backup("from-main".to_owned());
-    assert_eq!(keepers, [backup.clone(), SnapshotPurpose::Labelled("before".to_owned()), backup]);
+    assert_eq!(purposes, [backup.clone(), SnapshotPurpose::Labelled("before".to_owned()), backup]);
     assert_eq!(cluster.ask_remote(copies).unwrap(), []);
 }

@@ -25,7 +25,7 @@ impl Cluster {
         backups(last(1), false).into_iter().for_each(|command| _ = self.grant(command));
         let job = self.state().plans().next().unwrap().schedule.name.clone();
         self.run(&job);
-        self.state().points().find(|point| matches!(point.keeper, SnapshotPurpose::Backup(_))).unwrap().id
+        self.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_))).unwrap().id
     }
 
     pub(super) fn restore_named(&mut self, point: RecoveryPointId, name: &str) {

@@ -91,7 +91,7 @@ impl World {
 
     pub(super) fn test_boot(&mut self, choice: &mut Choice) -> Option<()> {
         let point =
-            choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Replica(_)))?;
+            choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Replica(_)))?;
         let command = match choice.chance(500) {
             true => ComputeCommand::RestoreTestOnHost(point.vps, point.place.host),
             false => ComputeCommand::RestoreTest(point.id),

@@ -125,7 +125,7 @@ impl World {
 
     fn newest_backup(&self, id: VpsId) -> Option<RecoveryPoint> {
         let is_usable = |point: &&RecoveryPoint| {
-            matches!(point.keeper, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
+            matches!(point.purpose, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
         };
         self.source.state().points_of(id).iter().rfind(is_usable).cloned()
     }

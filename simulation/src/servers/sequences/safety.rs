@@ -87,7 +87,7 @@ impl World {
         self.source.site.sizes.insert(vps.id, 20_000_000_000);
         self.note(&format!("{} grows to 20 GB", vps.profile.name));
         let goes_elsewhere = |job: &Job| {
-            matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+            matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
                 && job.vps() == Some(vps.id)
                 && job.work.target().is_some_and(|to| to.host != host)
         };

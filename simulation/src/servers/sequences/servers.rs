@@ -417,8 +417,8 @@ impl World {
 
     pub(super) fn remove_snapshot(&mut self, choice: &mut Choice) -> Option<()> {
         let point =
-            choice.point(self, Side::Source, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
-        let SnapshotPurpose::Labelled(label) = point.keeper.clone() else { return None };
+            choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Labelled(_)))?;
+        let SnapshotPurpose::Labelled(label) = point.purpose.clone() else { return None };
         let (line, data) =
             (format!("server snapshot --remove {}", describe(&point)), self.contents(Side::Source, &point));
         self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot(point.vps, label)).ok()?;
@@ -428,7 +428,7 @@ impl World {
 
     pub(super) fn roll_back(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
-        let point = choice.point(self, side, |point| matches!(point.keeper, SnapshotPurpose::Labelled(_)))?;
+        let point = choice.point(self, side, |point| matches!(point.purpose, SnapshotPurpose::Labelled(_)))?;
         self.ask(side, &format!("server rollback {}", describe(&point)), ComputeCommand::Rollback(point.id))
             .ok()?;
         self.give_up_left_behind(side, &point);
@@ -535,5 +535,5 @@ impl World {
 }
 
 pub(super) fn describe(point: &RecoveryPoint) -> String {
-    format!("({} of {} on h{})", point.keeper.name(), point.profile.name, point.place.host)
+    format!("({} of {} on h{})", point.purpose.name(), point.profile.name, point.place.host)
 }

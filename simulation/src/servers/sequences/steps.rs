@@ -337,9 +337,9 @@ impl Choice {
     ) -> Option<RecoveryPoint> {
         let is_any = self.chance(200) || !world.state(side).points().any(&suits);
         let all = world.state(side).points().filter(|point| is_any || suits(point));
-        let kind = self.among(all, |point| (point.profile.name.clone(), point.keeper.name()))?;
+        let kind = self.among(all, |point| (point.profile.name.clone(), point.purpose.name()))?;
         let mut same =
-            world.state(side).points_of(kind.vps).iter().filter(|point| point.keeper == kind.keeper);
+            world.state(side).points_of(kind.vps).iter().filter(|point| point.purpose == kind.purpose);
         if self.chance(700) { same.next_back() } else { same.next() }.cloned()
     }
 

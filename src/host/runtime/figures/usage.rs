@@ -267,7 +267,7 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<VpsId, Counters
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
     for point in compute.points().filter(|point| point.place.host == host) {
         let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.vps).is_some();
-        if matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
+        if matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
             let (name, partition) = (point.profile.name.clone(), point.profile.partition.clone());
             let subject = compute
                 .vps(point.vps)

@@ -295,8 +295,8 @@ impl FoundRecoveryPoint {
     pub(in crate::decide::compute) fn into_point(
         self,
         place: PoolRef,
-        keeper: log_format::event::SnapshotPurpose,
+        purpose: log_format::event::SnapshotPurpose,
     ) -> RecoveryPoint {
-        RecoveryPoint { vps: self.vps, id: self.point, place, keeper, taken_at: self.taken_at, profile: self.spec }
+        RecoveryPoint { vps: self.vps, id: self.point, place, purpose, taken_at: self.taken_at, profile: self.spec }
     }
 }

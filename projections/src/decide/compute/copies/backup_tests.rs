@@ -62,7 +62,7 @@ impl Compute {
     /// The newest first.
     fn backups_in<'a>(&'a self, vps: &Vps, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
         let points = self.points_of(vps.id).iter().rev();
-        points.filter(move |point| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset))
+        points.filter(move |point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset))
     }
 
     fn has_time_for_restore_test(&self, host: HostId, now: Timestamp) -> bool {
@@ -88,7 +88,7 @@ impl Compute {
 
     /// Applies the end of a job. A test boot that a person has asked for counts too.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, job: &Job, at: Timestamp) {
-        let Some(RecoveryPoint { vps, keeper: SnapshotPurpose::Backup(dataset), .. }) =
+        let Some(RecoveryPoint { vps, purpose: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(job).cloned()
         else {
             return;

@@ -30,26 +30,26 @@ pub(super) enum TransferKind {
 }
 
 impl Compute {
-    pub(super) fn transfer_kind_of_copy(&self, vps: &Vps, to: &PoolRef, keeper: &SnapshotPurpose) -> TransferKind {
+    pub(super) fn transfer_kind_of_copy(&self, vps: &Vps, to: &PoolRef, purpose: &SnapshotPurpose) -> TransferKind {
         let has_base = self.points_of(vps.id).iter().any(|point| {
-            if matches!(keeper, SnapshotPurpose::Replica(_)) {
+            if matches!(purpose, SnapshotPurpose::Replica(_)) {
                 point.place == *to && self.point(vps.id, point.id, &vps.place).is_some()
             } else {
-                point.keeper == *keeper
+                point.purpose == *purpose
             }
         });
         if has_base { TransferKind::Incremental } else { TransferKind::Full }
     }
 
     fn transfer_kind_of(&self, job: &Job) -> Option<TransferKind> {
-        let JobKind::Copy { to, keeper, .. } = &job.work else { return None };
-        Some(self.transfer_kind_of_copy(self.vps(job.vps()?)?, to, keeper))
+        let JobKind::Copy { to, purpose, .. } = &job.work else { return None };
+        Some(self.transfer_kind_of_copy(self.vps(job.vps()?)?, to, purpose))
     }
 
     /// Whether a server is being sent whole to another host.
     pub(super) fn has_full_replication(&self) -> bool {
         self.open_jobs().any(|job| {
-            matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+            matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
                 && self.transfer_kind_of(job) == Some(TransferKind::Full)
         })
     }

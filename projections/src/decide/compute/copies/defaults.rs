@@ -92,7 +92,7 @@ impl Compute {
     /// They stay until another job has made a newer one, or no job is to copy the server.
     fn retired_points<'a>(&'a self, vps: &'a Vps) -> Vec<&'a RecoveryPoint> {
         let is_retired = |point: &&RecoveryPoint| {
-            matches!(&point.keeper, SnapshotPurpose::Replica(job)
+            matches!(&point.purpose, SnapshotPurpose::Replica(job)
                 if vps.safety.copy_job() != Some(job) && self.plan(job).is_some_and(|plan| plan.follows_defaults))
         };
         let retired = Vec::from_iter(self.replicas(vps).filter(is_retired));

@@ -100,7 +100,7 @@ impl Compute {
 
     /// A server has one copy at a time, and the one that lets it fail over comes first.
     fn awaits_first_backup(&self, plan: &ScheduleState, vps: &Vps) -> bool {
-        let keeper = || plan.purpose();
+        let purpose = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
             first.schedule.is_enabled
                 && (self.awaits_copy_to_new_host(first, vps) || self.is_pending_in(first, vps.id))
@@ -108,7 +108,7 @@ impl Compute {
         plan.follows_defaults
             && !plan.is_replication()
             && !plan.copied_to.contains_key(&vps.id)
-            && !self.points_of(vps.id).iter().any(|point| point.keeper == keeper())
+            && !self.points_of(vps.id).iter().any(|point| point.purpose == purpose())
             && self.copies(plan, vps)
             && self.is_settled(vps)
             && self.is_target_there(plan, vps)
@@ -134,9 +134,9 @@ impl Rules<'_> {
         &self,
         vps: &Vps,
         to: &PoolRef,
-        keeper: &SnapshotPurpose,
+        purpose: &SnapshotPurpose,
     ) -> Vec<Leftover> {
-        let plan = if let SnapshotPurpose::Replica(name) = keeper { self.compute.plan(name) } else { None };
+        let plan = if let SnapshotPurpose::Replica(name) = purpose { self.compute.plan(name) } else { None };
         let target = match plan.map(|plan| &plan.schedule.destination) {
             Some(Destination::Host(target, _)) => target,
             Some(Destination::AnyHost(_)) => &to.host,
@@ -151,13 +151,13 @@ impl Rules<'_> {
         let is_shared = |point: &RecoveryPoint| {
             point.place == vps.place
                 && former.is_some_and(|former| {
-                    self.compute.point(vps.id, point.id, former).is_some_and(|twin| twin.keeper != *keeper)
+                    self.compute.point(vps.id, point.id, former).is_some_and(|twin| twin.purpose != *purpose)
                 })
         };
         let is_stand_in = |point: &RecoveryPoint| {
-            point.keeper == *keeper && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
+            point.purpose == *purpose && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
         };
-        let is_needless = |point: &&RecoveryPoint| match &point.keeper {
+        let is_needless = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(of) if point.place == *to => *of == vps.place,
             SnapshotPurpose::Base(of) => {
                 let mut there = points.iter().filter(|other| other.place == *of).peekable();

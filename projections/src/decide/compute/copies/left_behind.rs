@@ -62,7 +62,7 @@ impl Rules<'_> {
         let profile = self.compute.spec_of_abandoned(leftover.vps, id)?.clone();
         let left_at = job.and_then(|job| self.compute.job(job)?.end.as_ref()).map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
-        let (vps, place, keeper) = (leftover.vps, leftover.place.clone(), SnapshotPurpose::Diverged);
-        Some(RecoveryPointKept { point: RecoveryPoint { vps, id, place, keeper, taken_at, profile } }.into())
+        let (vps, place, purpose) = (leftover.vps, leftover.place.clone(), SnapshotPurpose::Diverged);
+        Some(RecoveryPointKept { point: RecoveryPoint { vps, id, place, purpose, taken_at, profile } }.into())
     }
 }

@@ -23,7 +23,7 @@ impl Compute {
         let order = |point: &RecoveryPoint| self.facts(point).map(|facts| facts.order);
         let in_pools = || self.points_of(id).iter().filter(|point| self.repository_of(point).is_none());
         let is_copy = |point: &&RecoveryPoint| {
-            matches!(point.keeper, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_))
+            matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_))
                 && point.place != *own_pool
                 && !self.is_outdated(point)
                 && lost.iter().any(|twin| twin.id == point.id && twin.place == *own_pool)
@@ -46,7 +46,7 @@ impl Rules<'_> {
             return Vec::new();
         }
         let Some(copy) = self.compute.copy_ahead_of_volume(id, lost) else { return Vec::new() };
-        let point = RecoveryPoint { keeper: SnapshotPurpose::Diverged, ..copy.clone() };
+        let point = RecoveryPoint { purpose: SnapshotPurpose::Diverged, ..copy.clone() };
         let mut events = vec![RecoveryPointKept { point }.into()];
         // A takeover from this copy must not replace it with the older volume.
         let takeover = self.compute.open_jobs().find(|job| job.source_point() == Some(copy.id));

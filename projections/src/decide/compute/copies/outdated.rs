@@ -52,8 +52,8 @@ impl Compute {
     /// Whether a schedule's newest copy of a server is outdated, and it could make another now.
     pub(super) fn awaits_copy_of_new_volume(&self, plan: &ScheduleState, vps: &Vps) -> bool {
         let is_newest_outdated = || {
-            let keeper = plan.purpose();
-            let is_own = |point: &&RecoveryPoint| point.keeper == keeper;
+            let purpose = plan.purpose();
+            let is_own = |point: &&RecoveryPoint| point.purpose == purpose;
             let newest = match plan.schedule.destination {
                 Destination::Host(..) | Destination::AnyHost(_) => self.replicas(vps).rfind(is_own),
                 Destination::Site(..) | Destination::Dataset(_) => {

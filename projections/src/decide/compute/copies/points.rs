@@ -28,7 +28,7 @@ impl Compute {
 
     /// The result of a snapshot's last test boot. A base for incremental copies never has one.
     pub fn restore_test_of(&self, point: &RecoveryPoint) -> Option<&RestoreTestResult> {
-        self.facts(point)?.restore_test.as_ref().filter(|_| !matches!(point.keeper, SnapshotPurpose::Base(_)))
+        self.facts(point)?.restore_test.as_ref().filter(|_| !matches!(point.purpose, SnapshotPurpose::Base(_)))
     }
 
     /// Whether a snapshot passed its last test boot; `None`: it had none.
@@ -50,11 +50,11 @@ impl Compute {
         self.points_of(point.vps)
             .iter()
             .rev()
-            .filter(|peer| peer.keeper == point.keeper && peer.place == point.place)
+            .filter(|peer| peer.purpose == point.purpose && peer.place == point.place)
     }
 
     pub(in crate::decide::compute) fn dataset_of(&self, point: &RecoveryPoint) -> Option<&Dataset> {
-        if let SnapshotPurpose::Backup(name) = &point.keeper { self.dataset(name) } else { None }
+        if let SnapshotPurpose::Backup(name) = &point.purpose { self.dataset(name) } else { None }
     }
 
     /// The server from which a snapshot was taken, under the last name that the server had.
@@ -68,7 +68,7 @@ impl Compute {
 
     /// The snapshots whose size this host has yet to measure.
     pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &RecoveryPoint> {
-        let is_wanted = |point: &&RecoveryPoint| match &point.keeper {
+        let is_wanted = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The quota needs the size of the oldest one alone.
             SnapshotPurpose::FromSite(_) => self.points_from_site(point.vps).next() == Some(point),
@@ -96,17 +96,17 @@ impl Compute {
         let order = self.revision();
         let answered_sip = asked.is_some_and(Output::has_answered);
         let was_reached = asked == Some(&Output::Reached);
-        let is_unseen = point.keeper == SnapshotPurpose::Diverged
+        let is_unseen = point.purpose == SnapshotPurpose::Diverged
             || self.job_that_created(point.id).is_some_and(Job::is_failback);
         let is_outdated =
-            matches!(point.keeper, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.vps).is_some();
+            matches!(point.purpose, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.vps).is_some();
         let is_at_work = |job: &Job| job.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
-        let is_found = matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
+        let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
             && !self.job_that_created(point.id).is_some_and(is_at_work);
         // A backup that had expired, and that its repository has kept, returns to its old place.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
-            |own: &RecoveryPoint| has_returned && own.keeper == point.keeper && point.taken_at < own.taken_at;
+            |own: &RecoveryPoint| has_returned && own.purpose == point.purpose && point.taken_at < own.taken_at;
         let later = self.points_of(point.vps).iter().enumerate().find(|(_, own)| is_later(own));
         let order = later.and_then(|(_, own)| self.facts(own)).map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
@@ -122,14 +122,14 @@ impl Compute {
             is_before_update,
             ..RecoveryPointFacts::default()
         };
-        let is_newer_than_disk = point.keeper == SnapshotPurpose::Diverged
+        let is_newer_than_disk = point.purpose == SnapshotPurpose::Diverged
             && self
                 .point(point.vps, point.id, &point.place)
-                .is_some_and(|known| known.keeper != point.keeper);
+                .is_some_and(|known| known.purpose != point.purpose);
         let is_bypassed = self.has(Feature::NewerDataWins)
             && self
                 .points_from_site(point.vps)
-                .any(|known| known.id == point.id && known.keeper == point.keeper);
+                .any(|known| known.id == point.id && known.purpose == point.purpose);
         let facts = self.facts.entry(point.id).or_insert(facts);
         facts.bypassed_at = facts.bypassed_at.or(is_bypassed.then_some(at));
         facts.is_newer_than_disk |= is_newer_than_disk;
@@ -144,14 +144,14 @@ impl Compute {
             None => points.insert(position.unwrap_or(points.len()), point.clone()),
         }
         if self.vps(point.vps).is_none()
-            && matches!(point.keeper, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
+            && matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
         {
             self.remember_found(point);
         }
         if let Some(vps) = self.servers.get_mut(&point.vps) {
-            vps.history.had_replica |= matches!(point.keeper, SnapshotPurpose::Replica(_));
-            vps.history.had_backup |= matches!(point.keeper, SnapshotPurpose::Backup(_));
-            if let SnapshotPurpose::Backup(dataset) = &point.keeper {
+            vps.history.had_replica |= matches!(point.purpose, SnapshotPurpose::Replica(_));
+            vps.history.had_backup |= matches!(point.purpose, SnapshotPurpose::Backup(_));
+            if let SnapshotPurpose::Backup(dataset) = &point.purpose {
                 vps.backup_tests.entry(dataset.clone()).or_insert(TestTimes { since: at, ..TestTimes::default() });
             }
         }
@@ -184,7 +184,7 @@ impl Compute {
             self.facts.remove(&last.id);
         }
         if let Some(vps) = self.servers.get_mut(&vps) {
-            let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.keeper, SnapshotPurpose::Backup(name) if name == dataset);
+            let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset);
             vps.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
@@ -210,10 +210,10 @@ impl Rules<'_> {
             there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
         let mut events = Vec::new();
         for point in lost.iter().copied() {
-            let (subject, keeper, taken_at) =
-                (self.compute.subject_of(point), point.keeper.clone(), point.taken_at);
+            let (subject, purpose, taken_at) =
+                (self.compute.subject_of(point), point.purpose.clone(), point.taken_at);
             events
-                .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), keeper, taken_at }.into());
+                .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), purpose, taken_at }.into());
         }
         events.extend(self.keep_newer_copy(vps, &lost));
         // End at most one job: each ending is computed from the state before this log entry, so

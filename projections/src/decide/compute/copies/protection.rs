@@ -59,10 +59,10 @@ impl Compute {
         let backing_up = job(&|plan| !plan.is_replication() && plan.selects(vps));
         let (had, is_excluded) = (vps.history, vps.profile.exclusion == BackupExclusion::Always);
         let has_backup =
-            self.points_of(vps.id).iter().any(|point| matches!(point.keeper, SnapshotPurpose::Backup(_)));
+            self.points_of(vps.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
             Some(job) => {
-                let is_sent = |point: &RecoveryPoint| matches!(point.keeper, SnapshotPurpose::SentToSite(_));
+                let is_sent = |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
                 let has_point =
                     self.replicas(vps).next().is_some() || self.points_of(vps.id).iter().any(is_sent);
                 let is_outdated = self.replicas(vps).map(|point| self.is_outdated(point)).min() == Some(true);

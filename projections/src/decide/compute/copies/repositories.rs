@@ -59,14 +59,14 @@ impl Compute {
 
     /// The name of the dataset whose repository holds a backup; `None`: a pool holds it.
     pub fn repository_of<'a>(&self, point: &'a RecoveryPoint) -> Option<&'a String> {
-        self.repository_for(&point.keeper)
+        self.repository_for(&point.purpose)
     }
 
     pub(in crate::decide::compute) fn repository_for<'a>(
         &self,
-        keeper: &'a SnapshotPurpose,
+        purpose: &'a SnapshotPurpose,
     ) -> Option<&'a String> {
-        let SnapshotPurpose::Backup(name) = keeper else { return None };
+        let SnapshotPurpose::Backup(name) = purpose else { return None };
         self.repositories.contains_key(name).then_some(name)
     }
 
@@ -81,8 +81,8 @@ impl Compute {
         if let JobKind::Tidy(dataset) = &job.work {
             return Some(dataset.clone());
         }
-        if let JobKind::Copy { keeper, .. } = &job.work {
-            return self.repository_for(keeper).cloned();
+        if let JobKind::Copy { purpose, .. } = &job.work {
+            return self.repository_for(purpose).cloned();
         }
         let id = job.source_point()?;
         let mut copies = self.points_of(job.reads()?).iter().filter(|point| point.id == id);
@@ -181,9 +181,9 @@ impl Compute {
 
     /// Gives the backups in a repository the present place of its dataset.
     pub(in crate::decide::compute) fn list_backups_at_dataset(&mut self, dataset: &str) {
-        let keeper = SnapshotPurpose::Backup(dataset.to_owned());
+        let purpose = SnapshotPurpose::Backup(dataset.to_owned());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
-            let own = self.points.values_mut().flatten().filter(|point| point.keeper == keeper);
+            let own = self.points.values_mut().flatten().filter(|point| point.purpose == purpose);
             own.for_each(|point| point.place = place.clone());
         }
     }
@@ -204,9 +204,9 @@ impl Compute {
     /// Forgets a dataset's repository and the backups in it. They stay in the repository.
     pub(in crate::decide::compute) fn forget_repository(&mut self, dataset: &str) {
         if self.repositories.remove(dataset).is_some() {
-            let keeper = SnapshotPurpose::Backup(dataset.to_owned());
+            let purpose = SnapshotPurpose::Backup(dataset.to_owned());
             for vps in Vec::from_iter(self.points.keys().copied()) {
-                self.forget_points(vps, |point| point.keeper == keeper);
+                self.forget_points(vps, |point| point.purpose == purpose);
             }
         }
     }
@@ -387,8 +387,8 @@ impl Rules<'_> {
         let (expired, lost): (Vec<_>, Vec<_>) =
             self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).partition(has_expired);
         let lost = lost.into_iter().map(|point| {
-            let RecoveryPoint { id, place, keeper, taken_at, .. } = point.clone();
-            RecoveryPointLost { subject: self.compute.subject_of(point), point: id, place, keeper, taken_at }.into()
+            let RecoveryPoint { id, place, purpose, taken_at, .. } = point.clone();
+            RecoveryPointLost { subject: self.compute.subject_of(point), point: id, place, purpose, taken_at }.into()
         });
         Ok(lost.chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect())).collect())
     }

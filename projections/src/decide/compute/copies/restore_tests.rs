@@ -119,9 +119,9 @@ impl Rules<'_> {
         point: &RecoveryPoint,
         problem: Option<Problem>,
     ) -> Event {
-        let (subject, host, keeper) =
-            (self.compute.subject_of(point), point.place.host, point.keeper.clone());
-        RecoveryPointTested { subject, point: point.id, host, keeper, problem }.into()
+        let (subject, host, purpose) =
+            (self.compute.subject_of(point), point.place.host, point.purpose.clone());
+        RecoveryPointTested { subject, point: point.id, host, purpose, problem }.into()
     }
 
     /// Queues one mail if these events show that snapshots were lost, or that a rollback has failed
@@ -132,7 +132,7 @@ impl Rules<'_> {
             if let ComputeEvent::JobEnded(JobEnded { job, ending: JobOutcome::Failed(_), .. }) = &**event {
                 return self.compute.job(*job).is_some_and(Job::is_replacing_volume);
             }
-            matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
+            matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
         let ordinal = u16::try_from(events.iter().position(is_news)?).ok()?;
         self.queue_mails(vec![Topic::Incident { ordinal }])

@@ -214,12 +214,12 @@ impl Rules<'_> {
         skip: Option<Skip>,
     ) -> Vec<Event> {
         let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
-        let keeper = purpose_of(plan, &plan.schedule.destination);
+        let purpose = purpose_of(plan, &plan.schedule.destination);
         let newest = |vps: &&Vps| {
             self.compute
                 .points_of(vps.id)
                 .iter()
-                .rfind(|point| point.keeper == keeper)
+                .rfind(|point| point.purpose == purpose)
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
@@ -255,9 +255,9 @@ impl Rules<'_> {
         // one server go beside a slow copy, and no first copy.
         let own = Vec::from_iter(self.compute.open_copies_of(plan).take_while(|_| limit_mbps.is_some()));
         let waiting = own.iter().all(|job| self.is_slow(job)).then_some(&run.waiting)?;
-        let keeper = purpose_of(plan, destination);
+        let purpose = purpose_of(plan, destination);
         let fits_limit = |vps: &&Vps| {
-            own.is_empty() || self.compute.points_of(vps.id).iter().any(|point| point.keeper == keeper)
+            own.is_empty() || self.compute.points_of(vps.id).iter().any(|point| point.purpose == purpose)
         };
         let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
         let mut free =
@@ -266,7 +266,7 @@ impl Rules<'_> {
         let (vps, (to, problem)) = free.find_map(|vps| {
             [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(vps, *transfer_kind))?;
             let target = self.target_of(plan, vps, destination, &loads)?;
-            let transfer_kind = self.compute.transfer_kind_of_copy(vps, &target.0, &keeper);
+            let transfer_kind = self.compute.transfer_kind_of_copy(vps, &target.0, &purpose);
             let has_turn = self.may_send(vps, transfer_kind)
                 && self.may_receive(target.0.host, vps, transfer_kind)
                 && site.is_none_or(|site| self.compute.may_start_copy_to_site(site, vps, transfer_kind));
@@ -274,7 +274,7 @@ impl Rules<'_> {
         })?;
         let silent = [vps.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
-        let work = JobKind::Copy { run: run.id, to, keeper, limit_mbps: *limit_mbps };
+        let work = JobKind::Copy { run: run.id, to, purpose, limit_mbps: *limit_mbps };
         let started = self.job_started_event(Some(vps.subject()), vps.place.clone(), work);
         let planned = self.job_planned_event(&started);
         let job = self.compute.job_from_start_event(&started, self.command.id, self.now.log);

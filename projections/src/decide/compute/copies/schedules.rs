@@ -174,7 +174,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
         plan.refuse_if_of_cluster()?;
-        let is_own = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::Replica(job) if job == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Replica(job) if job == name);
         let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
         events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
         let at_work = self.compute.open_copies_of(plan);
@@ -191,7 +191,7 @@ impl<'a> Rules<'a> {
         allow(are_own, "that would remove recovery points of other customers; ask an administrator of all")?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
-                |base: &&RecoveryPoint| matches!(&base.keeper, SnapshotPurpose::Base(of) if *of == point.place);
+                |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(of) if *of == point.place);
             self.compute.points_of(point.vps).iter().filter(is_base).chain([point])
         });
         Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
@@ -266,8 +266,8 @@ impl<'a> Rules<'a> {
         if self.compute.repository(name).is_some() {
             return self.remove_repository(name, with_backups);
         }
-        let keeper = SnapshotPurpose::Backup(name.to_owned());
-        let backups: Vec<_> = self.compute.points().filter(|point| point.keeper == keeper).collect();
+        let purpose = SnapshotPurpose::Backup(name.to_owned());
+        let backups: Vec<_> = self.compute.points().filter(|point| point.purpose == purpose).collect();
         if !backups.is_empty() && !with_backups {
             let detail = format!("the dataset {name} has backups; --with-backups removes them too");
             return Err(Refused::Conflict("still_in_use", detail));

@@ -35,7 +35,7 @@ impl Compute {
 
     fn labelled_points(&self, vps: VpsId) -> impl Iterator<Item = (&str, &RecoveryPoint)> {
         self.points_of(vps).iter().filter_map(|point| {
-            if let SnapshotPurpose::Labelled(label) = &point.keeper {
+            if let SnapshotPurpose::Labelled(label) = &point.purpose {
                 Some((label.as_str(), point))
             } else {
                 None
@@ -138,9 +138,9 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, job: &Job, done: Step) -> Option<Event> {
         let (vps, label) = (self.compute.vps(job.vps()?)?, job.label()?);
         let id = matches!(done, Step::Snapshot | Step::LastSnapshot).then(|| job.point())?;
-        let (place, keeper) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
+        let (place, purpose) = (job.at.clone(), SnapshotPurpose::Labelled(label.to_owned()));
         let (taken_at, profile) = (self.to_clock_time(self.now.log), vps.profile.clone());
-        Some(RecoveryPointKept { point: RecoveryPoint { vps: vps.id, id, place, keeper, taken_at, profile } }.into())
+        Some(RecoveryPointKept { point: RecoveryPoint { vps: vps.id, id, place, purpose, taken_at, profile } }.into())
     }
 
     /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.

@@ -104,7 +104,7 @@ impl Compute {
     /// has too, or a snapshot from the time when the server ran there.
     pub(super) fn needs_only_changes(&self, vps: &Vps, host: HostId) -> bool {
         self.points_of(vps.id).iter().any(|point| {
-            let is_replica = matches!(point.keeper, SnapshotPurpose::Replica(_));
+            let is_replica = matches!(point.purpose, SnapshotPurpose::Replica(_));
             point.place.host == host
                 && (is_replica || vps.former_place.as_ref() == Some(&point.place))
                 && self.point(vps.id, point.id, &vps.place).is_some()
@@ -113,7 +113,7 @@ impl Compute {
 
     /// Whether a task sends a server whole, although a host that needs only the changes is back.
     pub(in crate::decide::compute) fn is_needless_copy(&self, job: &Job) -> Option<bool> {
-        let JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
+        let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
         let (plan, vps) = (self.plan(name).filter(|plan| plan.chooses_hosts())?, self.vps(job.vps()?)?);
         let is_back = |place: PoolRef| self.needs_only_changes(vps, place.host);
         (!self.needs_only_changes(vps, to.host) && self.candidates(plan, vps).any(is_back)).then_some(())?;

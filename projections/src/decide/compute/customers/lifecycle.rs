@@ -329,7 +329,7 @@ impl Rules<'_> {
         }
         // A copy takes the settings that its server has when it ends.
         self.refuse_if_busy(vps, |job| {
-            !matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. })
+            !matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
         })?;
         self.refuse_if_at_site(vps)?;
         let mut after = VpsSpec { partition, ..vps.profile.clone() };

@@ -54,7 +54,7 @@ impl Compute {
     /// server overwrites.
     pub(super) fn snapshot_bytes_of(&self, id: VpsId) -> u64 {
         let labelled =
-            self.points_of(id).iter().filter(|point| matches!(point.keeper, SnapshotPurpose::Labelled(_)));
+            self.points_of(id).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::Labelled(_)));
         labelled.filter_map(|point| self.facts(point)?.bytes).fold(0, u64::saturating_add)
     }
 

@@ -188,7 +188,7 @@ impl Compute {
         }
         let is_automatic = |plan: &ScheduleState| plan.failover_of(vps) == FailoverMode::Automatic;
         let points = self.replicas(vps).filter_map(|point| {
-            let SnapshotPurpose::Replica(job) = &point.keeper else { return None };
+            let SnapshotPurpose::Replica(job) = &point.purpose else { return None };
             let plan = self.plan(job).filter(|plan| is_automatic(plan))?;
             Some((point, plan.max_age(plan.cycle_of(vps))))
         });

@@ -60,13 +60,13 @@ impl Compute {
     /// The hosts that have or are getting a recovery point of a server, each with the job's name.
     fn replication_targets<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = (HostId, &'a str)> {
         let copies = self.open_jobs().filter(|job| job.vps() == Some(vps.id)).filter_map(|job| {
-            if let JobKind::Copy { to, keeper, .. } = &job.work { Some((to.host, keeper)) } else { None }
+            if let JobKind::Copy { to, purpose, .. } = &job.work { Some((to.host, purpose)) } else { None }
         });
-        let points = self.replicas(vps).map(|point| (point.place.host, &point.keeper));
+        let points = self.replicas(vps).map(|point| (point.place.host, &point.purpose));
         let moves = self.open_jobs().filter(|job| job.vps() == Some(vps.id) && job.at.host != vps.place.host);
         let left = moves.filter_map(|job| Some((job.at.host, self.purpose_at_former_host(job)?)));
-        points.chain(copies).chain(left).filter_map(|(host, keeper)| {
-            if let SnapshotPurpose::Replica(job) = keeper { Some((host, job.as_str())) } else { None }
+        points.chain(copies).chain(left).filter_map(|(host, purpose)| {
+            if let SnapshotPurpose::Replica(job) = purpose { Some((host, job.as_str())) } else { None }
         })
     }
 

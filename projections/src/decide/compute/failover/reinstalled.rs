@@ -62,7 +62,7 @@ impl Compute {
         }
         for point in self.points.values_mut().flatten() {
             follow(&mut point.place);
-            if let SnapshotPurpose::Base(target) = &mut point.keeper {
+            if let SnapshotPurpose::Base(target) = &mut point.purpose {
                 follow(target);
             }
         }

@@ -32,7 +32,7 @@ impl Compute {
     /// What the removal of a host would concern.
     pub fn ties_of(&self, host: HostId) -> HostTies<'_> {
         let is_copy = |point: &&RecoveryPoint| {
-            !matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
+            !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
         };
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
         let is_only_there =

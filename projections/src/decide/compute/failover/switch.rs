@@ -220,6 +220,6 @@ impl<'a> Rules<'a> {
         let uses = |job: &Job| {
             job.source_point() == Some(held.id) || (job.label().is_some() && job.point() == held.id)
         };
-        !matches!(held.keeper, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
+        !matches!(held.purpose, SnapshotPurpose::Base(_)) && self.compute.open_jobs().any(uses)
     }
 }

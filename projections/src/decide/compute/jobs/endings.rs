@@ -128,7 +128,7 @@ impl Rules<'_> {
                 }
             }
             JobKind::Delete => self.complete_deletion((job, vps), events, leftovers),
-            JobKind::Copy { to, keeper, .. } => self.keep_copy(job, (vps, to, keeper), events, leftovers),
+            JobKind::Copy { to, purpose, .. } => self.keep_copy(job, (vps, to, purpose), events, leftovers),
             JobKind::Move { to } => self.complete_move(job, (vps, to), events, leftovers),
             JobKind::Takeover { to, point, .. } => {
                 if job.has_sent_last_changes() {
@@ -153,21 +153,21 @@ impl Rules<'_> {
     fn keep_copy(
         &self,
         job: &Job,
-        (vps, to, keeper): (&Vps, &PoolRef, &SnapshotPurpose),
+        (vps, to, purpose): (&Vps, &PoolRef, &SnapshotPurpose),
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        leftovers.extend(self.left_by_former_targets(vps, to, keeper));
+        leftovers.extend(self.left_by_former_targets(vps, to, purpose));
         let dataset = job.repository.as_ref().and_then(|name| self.compute.dataset(name));
         let copies = [
-            (dataset.map_or(to, |dataset| &dataset.place), keeper.clone()),
+            (dataset.map_or(to, |dataset| &dataset.place), purpose.clone()),
             (&job.at, SnapshotPurpose::Base(to.clone())),
         ];
         let snapshot = job.result_of(Step::Snapshot);
         let taken_at = self.to_clock_time(snapshot.map_or(job.started_at, |done| done.at));
-        for (place, keeper) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
+        for (place, purpose) in copies.into_iter().take(if *to == job.at { 1 } else { 2 }) {
             let (id, place, profile) = (job.point(), place.clone(), vps.profile.clone());
-            let point = RecoveryPoint { vps: vps.id, id, place, keeper, taken_at, profile };
+            let point = RecoveryPoint { vps: vps.id, id, place, purpose, taken_at, profile };
             self.keep_point_and_prune(job, point, events, leftovers);
         }
         if let Some(Output::Uploaded(bytes)) = job.output_of(Step::Upload) {
@@ -269,7 +269,7 @@ impl Rules<'_> {
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
         let all: Vec<&RecoveryPoint> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
         let destination = job.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
-        leftovers.extend(match (&point.keeper, destination, dataset) {
+        leftovers.extend(match (&point.purpose, destination, dataset) {
             (SnapshotPurpose::Base(_), ..) => {
                 self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
             }

@@ -70,7 +70,7 @@ impl Compute {
         let mut here = self.points_of(vps.id).iter().filter(|point| point.place == vps.place);
         !self.is_shared(&vps.place)
             && self.replicas(vps).any(|point| point.place.host == to)
-            && !here.any(|point| matches!(&point.keeper, SnapshotPurpose::Base(of) if of.host == to))
+            && !here.any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
     }
 
     /// Whether a server moves live without being asked to. Where its address comes late or changes,

@@ -67,8 +67,8 @@ impl Compute {
         let vps = self.vps(job.vps()?).filter(|_| self.is_between_local_pools(job))?;
         let there = self.points_of(vps.id).iter().filter(|point| point.place.host == to.host);
         let of_jobs = there.filter_map(|point| {
-            let SnapshotPurpose::Replica(name) = &point.keeper else { return None };
-            Some((&point.keeper, self.plan(name)?.failover_of(vps) == FailoverMode::Automatic))
+            let SnapshotPurpose::Replica(name) = &point.purpose else { return None };
+            Some((&point.purpose, self.plan(name)?.failover_of(vps) == FailoverMode::Automatic))
         });
         let (purpose, _) = of_jobs.max_by_key(|(_, is_automatic)| *is_automatic)?;
         (self.has(Feature::PointAfterMove) && !self.is_removed(job.at.host)).then_some(purpose)
@@ -151,7 +151,7 @@ impl Rules<'_> {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
-        let is_spent = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
+        let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&job.at));
         let there = self.compute.points_of(vps.id).iter().filter(|point| point.place == job.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(job, vps, to) {
@@ -163,18 +163,18 @@ impl Rules<'_> {
     /// The recovery point that a move leaves on the former host, and its base on the new one. A live
     /// move takes no snapshot, so there the newest base becomes the recovery point.
     fn points_left_by_move(&self, job: &Job, vps: &Vps, to: &PoolRef) -> Vec<RecoveryPoint> {
-        let Some(keeper) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
+        let Some(purpose) = self.compute.purpose_at_former_host(job).cloned() else { return Vec::new() };
         let points = self.compute.points_of(vps.id);
         let Some(taken) = job.result_of(Step::LastSnapshot) else {
             let is_base =
-                |point: &&RecoveryPoint| point.place == job.at && point.keeper == SnapshotPurpose::Base(to.clone());
-            return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { keeper, ..base.clone() }));
+                |point: &&RecoveryPoint| point.place == job.at && point.purpose == SnapshotPurpose::Base(to.clone());
+            return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { purpose, ..base.clone() }));
         };
         let stopped_at = self.compute.taken_over_by(vps.id).map_or(taken.at, |away| away.since);
         let (id, taken_at, profile) = (job.last_point(), self.to_clock_time(stopped_at), vps.profile.clone());
-        let point = RecoveryPoint { vps: vps.id, id, place: job.at.clone(), keeper, taken_at, profile };
+        let point = RecoveryPoint { vps: vps.id, id, place: job.at.clone(), purpose, taken_at, profile };
         let base =
-            RecoveryPoint { place: to.clone(), keeper: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
+            RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(job.at.clone()), ..point.clone() };
         vec![point, base]
     }
 

@@ -57,7 +57,7 @@ fn local_steps(work: &JobKind, at: &PoolRef) -> &'static [Step] {
             Step::Start,
         ],
         JobKind::Takeover { .. } => &[Step::CheckTarget, Step::Stop, Step::MakeVolume],
-        JobKind::Copy { keeper: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
+        JobKind::Copy { purpose: SnapshotPurpose::SentToSite(_), .. } => &[Step::Snapshot, Step::SendToSite],
         JobKind::MakePool { .. }
         | JobKind::Import
         | JobKind::AdoptPool(_)
@@ -85,7 +85,7 @@ impl Rules<'_> {
         JobStarted { job, subject, work, at, .. }: &JobStarted,
     ) -> Option<Event> {
         let is_upload =
-            matches!(work, JobKind::Copy { keeper, .. } if self.compute.repository_for(keeper).is_some());
+            matches!(work, JobKind::Copy { purpose, .. } if self.compute.repository_for(purpose).is_some());
         let mut points = subject.iter().flat_map(|subject| self.compute.points_of(subject.id));
         let is_download = matches!(work, JobKind::Rollback { point: id, .. }
             if points.any(|point| point.id == *id && self.compute.repository_of(point).is_some()));

@@ -94,7 +94,7 @@ impl Compute {
 
     /// The snapshot that an update has taken, while it is kept.
     pub fn snapshot_before(&self, job: &Job) -> Option<&RecoveryPoint> {
-        let is_labelled = |point: &&RecoveryPoint| matches!(point.keeper, SnapshotPurpose::Labelled(_));
+        let is_labelled = |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Labelled(_));
         self.points_of(job.vps()?).iter().filter(is_labelled).find(|point| point.id == job.point())
     }
 
@@ -118,7 +118,7 @@ impl Compute {
     /// When the cluster removes a snapshot by itself.
     pub fn expiry_of(&self, point: &RecoveryPoint) -> Option<Timestamp> {
         let is_ours =
-            matches!(point.keeper, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
+            matches!(point.purpose, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
         is_ours.then(|| point.taken_at.after(SNAPSHOT_LASTS))
     }
 
@@ -350,7 +350,7 @@ impl Rules<'_> {
 
     pub(super) fn remove_expired_snapshot(&self) -> Option<Vec<Event>> {
         self.compute.expired_snapshots(self.now.clock).find_map(|point| {
-            let SnapshotPurpose::Labelled(label) = &point.keeper else { return None };
+            let SnapshotPurpose::Labelled(label) = &point.purpose else { return None };
             (!self.compute.is_in_update(point.vps)).then(|| self.remove_snapshot(point.vps, label).ok())?
         })
     }

@@ -114,7 +114,7 @@ impl<'a> Rules<'a> {
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
         let last = self.last_point_of(job, vps);
         let has_own_data = job.keeps_deleted() && (is_abandoned || job.result_of(Step::Snapshot).is_some());
-        let stays = |point: &&RecoveryPoint| match point.keeper {
+        let stays = |point: &&RecoveryPoint| match point.purpose {
             _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
             SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_) => true,
             SnapshotPurpose::Labelled(_) if has_own_data => true,
@@ -141,9 +141,9 @@ impl<'a> Rules<'a> {
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
     fn last_point_of(&self, job: &Job, vps: &Vps) -> Option<RecoveryPoint> {
-        let keeper = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
+        let purpose = job.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
         let Some(taken) = job.result_of(Step::Snapshot) else {
-            return self.compute.replicas(vps).next_back().map(|point| RecoveryPoint { keeper, ..point.clone() });
+            return self.compute.replicas(vps).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
         };
         let (place, taken_at) = (job.at.clone(), self.to_clock_time(taken.at));
         let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
@@ -151,7 +151,7 @@ impl<'a> Rules<'a> {
             vps: vps.id,
             id: job.point(),
             place,
-            keeper,
+            purpose,
             taken_at,
             profile: vps.profile.clone(),
         })
@@ -237,7 +237,7 @@ impl<'a> Rules<'a> {
     /// The end of an undelete.
     pub(in crate::decide::compute) fn complete_undelete(&self, vps: &Vps, leftovers: &mut Vec<Leftover>) {
         let Some(kept) = self.compute.kept.servers.get(&vps.id) else { return };
-        let is_spent = |point: &&RecoveryPoint| point.keeper == SnapshotPurpose::Deleted || point.id == kept.point;
+        let is_spent = |point: &&RecoveryPoint| point.purpose == SnapshotPurpose::Deleted || point.id == kept.point;
         let spent = self.compute.points_of(vps.id).iter().filter(is_spent);
         leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
     }

@@ -229,7 +229,7 @@ impl<'a> Rules<'a> {
             .compute
             .points()
             .filter(|point| point.id == id && self.rights.reaches(&point.profile.partition));
-        let point = copies.min_by_key(|point| matches!(point.keeper, SnapshotPurpose::Base(_)));
+        let point = copies.min_by_key(|point| matches!(point.purpose, SnapshotPurpose::Base(_)));
         point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
     }
 

@@ -70,7 +70,7 @@ impl Compute {
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn origin_of(&self, point: &RecoveryPoint) -> Origin<'a> {
-        let is_foreign = matches!(point.keeper, SnapshotPurpose::FromSite(_))
+        let is_foreign = matches!(point.purpose, SnapshotPurpose::FromSite(_))
             || self.compute.facts(point).is_none_or(|facts| facts.is_found);
         if is_foreign { Origin::Manifest(Some(point.vps)) } else { Origin::Log }
     }

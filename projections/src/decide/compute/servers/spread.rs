@@ -71,7 +71,7 @@ impl Loads {
             let Some((id, to)) = job.vps().zip(job.work.target()) else { continue };
             if job.changes_host() {
                 loads.hosts.insert(id, to.host);
-            } else if matches!(job.work, JobKind::Copy { keeper: SnapshotPurpose::Replica(_), .. }) {
+            } else if matches!(job.work, JobKind::Copy { purpose: SnapshotPurpose::Replica(_), .. }) {
                 loads.targets.insert(id, to.host);
             }
         }

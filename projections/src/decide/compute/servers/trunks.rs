@@ -59,7 +59,7 @@ impl Compute {
     /// its source has told of the deletion. A recovered cluster has only found the backups.
     fn is_accounted_for(&self, id: VpsId) -> bool {
         let is_taken_here = |point: &RecoveryPoint| {
-            !matches!(point.keeper, SnapshotPurpose::FromSite(_))
+            !matches!(point.purpose, SnapshotPurpose::FromSite(_))
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
         self.vps(id).is_some()

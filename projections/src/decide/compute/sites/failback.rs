@@ -50,7 +50,7 @@ impl Compute {
 
     /// The site with which a new job may have to speak.
     pub(in crate::decide::compute) fn site_used_by(&self, job: &Job) -> Option<String> {
-        if let JobKind::Copy { keeper: SnapshotPurpose::SentToSite(site), .. } = &job.work {
+        if let JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &job.work {
             return Some(site.clone());
         }
         let away = self.taken_over_by(job.vps()?).filter(|_| matches!(job.work, JobKind::Rollback { .. }));
@@ -203,13 +203,13 @@ impl Rules<'_> {
             events.push(vps_moved_event(vps, &job.at));
             leftovers.push(leftover_in(&vps.place, vps.id, LeftoverKind::Diverged(job.epoch, job.point())));
         }
-        let (subject, keeper) = (vps.subject(), SnapshotPurpose::SentToSite(site.clone()));
+        let (subject, purpose) = (vps.subject(), SnapshotPurpose::SentToSite(site.clone()));
         let taken_at = self.to_clock_time(self.now.log);
         let point = RecoveryPoint {
             vps: vps.id,
             id: last,
             place: job.at.clone(),
-            keeper,
+            purpose,
             taken_at,
             profile: vps.profile.clone(),
         };
@@ -227,7 +227,7 @@ impl Rules<'_> {
 
     /// The bases for a site that a new one makes needless, also on the server's former hosts.
     pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &RecoveryPoint) -> Vec<Leftover> {
-        let older = self.compute.points_of(new.vps).iter().rev().filter(|point| point.keeper == new.keeper);
+        let older = self.compute.points_of(new.vps).iter().rev().filter(|point| point.purpose == new.purpose);
         older
             .skip(BASES_PER_SITE - 1)
             .filter(|point| !self.is_used_by_open_job(point))

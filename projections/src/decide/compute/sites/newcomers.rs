@@ -275,9 +275,9 @@ impl Rules<'_> {
             let label =
                 label.or_else(|| is_in_image.then(|| format!("adopted-{:.8}", copy.point.to_string())));
             labels.extend(label.clone().map(|label| (copy.vps, label)));
-            let keeper =
+            let purpose =
                 label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);
-            events.push(RecoveryPointKept { point: copy.into_point(place.clone(), keeper) }.into());
+            events.push(RecoveryPointKept { point: copy.into_point(place.clone(), purpose) }.into());
         }
         if labels.len() < events.len() && self.compute.dataset(&name).is_none() {
             if MAX_SCHEDULES <= self.compute.datasets.len() {

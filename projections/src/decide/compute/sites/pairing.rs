@@ -56,12 +56,12 @@ impl Compute {
 
     /// The recovery points of a source's server, the oldest first.
     pub fn points_from_site(&self, vps: VpsId) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
-        self.points_of(vps).iter().filter(|point| matches!(point.keeper, SnapshotPurpose::FromSite(_)))
+        self.points_of(vps).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
     }
 
     /// The newest snapshot of a server that a site has got.
     pub fn last_sent_to(&self, site: &str, vps: VpsId) -> Option<&RecoveryPoint> {
-        let is_sent = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::SentToSite(to) if to == site);
+        let is_sent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::SentToSite(to) if to == site);
         self.points_of(vps).iter().rfind(is_sent)
     }
 
@@ -294,7 +294,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
         self.need_to_pair()?;
         let site = self.site(name)?;
-        let is_own = |point: &&RecoveryPoint| matches!(&point.keeper, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
+        let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
         if let Some(policy) = site.policy().filter(|_| !points.is_empty() && !with_points) {
             let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });

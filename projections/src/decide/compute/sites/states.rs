@@ -26,7 +26,7 @@ const MAX_TOLD_PER_ENTRY: usize = 64;
 /// The source's side.
 impl Compute {
     pub(in crate::decide::compute) fn note_copy_to_site(&mut self, job: &Job) {
-        let (JobKind::Copy { keeper: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
+        let (JobKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
             (&job.work, job.vps())
         else {
             return;

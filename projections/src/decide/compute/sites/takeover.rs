@@ -287,9 +287,9 @@ impl<'a> Rules<'a> {
             None if is_last && self.compute.state_of(vps) != VpsState::Stopped => Ok(Vec::new()),
             None => {
                 self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-                let (at, keeper) = (vps.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
+                let (at, purpose) = (vps.place.clone(), SnapshotPurpose::FromSite(name.to_owned()));
                 let work =
-                    JobKind::Copy { run: RunId::new(point.get()), to: at.clone(), keeper, limit_mbps: None };
+                    JobKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
                 Ok(vec![JobStarted { job, subject: Some(vps.subject()), at, work, by: self.actor() }.into()])
             }
         }

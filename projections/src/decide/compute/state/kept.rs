@@ -174,7 +174,7 @@ impl Compute {
     /// The snapshot from which a deleted server would come back.
     pub fn point_of_kept(&self, kept: &KeptServer) -> Option<&RecoveryPoint> {
         let all = || self.points_of(kept.vps.id).iter();
-        let spare = || all().rfind(|point| point.keeper == SnapshotPurpose::Deleted);
+        let spare = || all().rfind(|point| point.purpose == SnapshotPurpose::Deleted);
         all().find(|point| point.id == kept.point).or_else(spare)
     }
 
@@ -190,8 +190,8 @@ impl Compute {
 
     /// Whether a snapshot is there only so that a deletion can be undone.
     pub fn is_kept_for_undelete(&self, point: &RecoveryPoint) -> bool {
-        point.keeper == SnapshotPurpose::Deleted
-            || (matches!(point.keeper, SnapshotPurpose::Labelled(_))
+        point.purpose == SnapshotPurpose::Deleted
+            || (matches!(point.purpose, SnapshotPurpose::Labelled(_))
                 && !self.is_unseen(point)
                 && self.kept_server(point.vps).is_some())
     }

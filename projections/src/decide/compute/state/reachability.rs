@@ -11,7 +11,7 @@ use crate::alert_kinds::AlertKind;
 
 /// What a source says of its server is not this cluster's to change, nor its word.
 const fn is_of_source(point: &RecoveryPoint) -> bool {
-    matches!(point.keeper, SnapshotPurpose::FromSite(_))
+    matches!(point.purpose, SnapshotPurpose::FromSite(_))
 }
 
 impl Vps {

@@ -68,7 +68,7 @@ impl Compute {
         vps: &'a Vps,
         job: &str,
     ) -> Option<&'a RecoveryPoint> {
-        self.replicas(vps).rfind(|point| matches!(&point.keeper, SnapshotPurpose::Replica(own) if own == job))
+        self.replicas(vps).rfind(|point| matches!(&point.purpose, SnapshotPurpose::Replica(own) if own == job))
     }
 
     /// Whether a leftover is a snapshot that a routine copy has displaced.
@@ -151,7 +151,7 @@ impl Compute {
         }
         let Some(points) = self.points.get_mut(&id) else { return };
         let confirmed = points.iter().position(|point| point.id == routine.base && point.place == routine.to);
-        let newest = points.iter().rposition(|point| matches!(point.keeper, SnapshotPurpose::Replica(_)));
+        let newest = points.iter().rposition(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)));
         if let Some((confirmed, newest)) = confirmed.zip(newest)
             && confirmed < newest
         {
@@ -176,18 +176,18 @@ impl Compute {
     fn keep_routine_copy(&mut self, id: VpsId, routine: &Routine, at: Timestamp) {
         let (Some(vps), Some(plan)) = (self.vps(id), self.plan(&routine.job)) else { return };
         let Destination::AnyHost(keep) = plan.schedule.destination else { return };
-        let keeper = SnapshotPurpose::Replica(routine.job.clone());
+        let purpose = SnapshotPurpose::Replica(routine.job.clone());
         let (place, profile) = (routine.to.clone(), vps.profile.clone());
-        let point = RecoveryPoint { vps: id, id: routine.point, place, keeper, taken_at: routine.at, profile };
+        let point = RecoveryPoint { vps: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
         let base = RecoveryPoint {
             place: routine.from.clone(),
-            keeper: SnapshotPurpose::Base(routine.to.clone()),
+            purpose: SnapshotPurpose::Base(routine.to.clone()),
             ..point.clone()
         };
         let answered_sip = self.facts.get(&routine.base).is_some_and(|facts| facts.answered_sip);
         for (point, keep) in [(point, usize::from(keep)), (base, BASE_SNAPSHOTS_PER_TARGET)] {
             self.keep_point(&point, at);
-            let is_displaced = |peer: &&RecoveryPoint| peer.keeper == point.keeper && peer.place == point.place;
+            let is_displaced = |peer: &&RecoveryPoint| peer.purpose == point.purpose && peer.place == point.place;
             let is_read = |peer: &RecoveryPoint| self.open_jobs().any(|job| job.source_point() == Some(peer.id));
             let older = self.points_of(id).iter().rev().filter(is_displaced).skip(keep);
             for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {

@@ -125,7 +125,7 @@ impl World {
                     (state.vps(*id).filter(|vps| state.copies(plan, vps))?, &plan.schedule.name);
                 let newest = state
                     .replicas(vps)
-                    .rfind(|point| point.keeper == SnapshotPurpose::Replica(name.clone()))?;
+                    .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
                     (!self.has_pool_beside(&vps.place), Exemption::PoolsBroken),
@@ -167,7 +167,7 @@ impl World {
                     .points_of(point.vps)
                     .iter()
                     .any(|own| own.id == point.id && state.is_shared(&own.place));
-            let is_base = matches!(point.keeper, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
+            let is_base = matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
             self.find_unless(
                 Check::RemovalUntold,
                 &[(is_base, Exemption::BaseSnapshot), (is_kept, Exemption::SnapshotInImage)],

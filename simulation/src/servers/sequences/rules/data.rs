@@ -102,7 +102,7 @@ impl World {
     pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
         let (side, id) = server;
         let is_named = |point: &&RecoveryPoint| {
-            matches!(point.keeper, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
+            matches!(point.purpose, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
         };
         let points = self.state(side).points_of(id).iter().filter(is_named);
         let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
@@ -188,7 +188,7 @@ impl World {
             for point in state.points().filter(|point| point.place.host == host) {
                 if is_announced(state, point) {
                     told.extend(self.contents(side, point));
-                } else if let SnapshotPurpose::Labelled(label) = &point.keeper
+                } else if let SnapshotPurpose::Labelled(label) = &point.purpose
                     && label.starts_with("before-rollback-")
                 {
                     exempted.extend(self.contents(side, point).map(|write| (write, Exemption::BeforeRollback)));

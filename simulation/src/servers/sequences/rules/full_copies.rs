@@ -49,7 +49,7 @@ impl World {
     }
 
     pub(super) fn check_extent_at_start(&mut self, job: &Job, id: VpsId) -> Option<()> {
-        let JobKind::Copy { to, keeper: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
+        let JobKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &job.work else { return None };
         let (state, key) = (self.source.state(), (name.clone(), id));
         let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
