@@ -355,7 +355,7 @@ impl Viewer<'_> {
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => false,
             // These name no server, network or partition.
-            E::HostSurveyed(_)
+            E::HostCapabilitiesReported(_)
             | E::HostReplaced(_)
             | E::CapacityMeasured(_)
             | E::PoolJudged(_)

@@ -332,7 +332,7 @@ impl<F: DiskFile> FileScan<F> {
 
     /// Judges the first bad place.
     fn judge(&mut self, bad: Bad) -> Result<FileEnd, DiskError> {
-        let rest = self.survey_rest()?;
+        let rest = self.scan_rest()?;
         let has_no_header = self.is_all_but_zero()?;
         let header = match &bad {
             Bad::Body(header) => Some(*header),
@@ -385,7 +385,7 @@ impl<F: DiskFile> FileScan<F> {
     }
 
     /// Examines everything from the bad place on.
-    fn survey_rest(&mut self) -> Result<Rest, DiskError> {
+    fn scan_rest(&mut self) -> Result<Rest, DiskError> {
         let mut rest = Rest { is_zero: true, later: None, damaged_header: None, is_due_elsewhere: false };
         let mut offset = self.offset;
         while offset < self.window.length() {

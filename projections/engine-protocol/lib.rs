@@ -249,7 +249,8 @@ pub enum EngineRequest {
     /// Asks for the protocol version. Answered by [`EngineResponse::Version`].
     Version,
     /// Asks for the host's engines, stores and pools. Answered by [`EngineResponse::Survey`].
-    Survey,
+    #[serde(rename = "Survey")]
+    Capabilities,
     /// Lists the running servers. Answered by [`EngineResponse::Running`].
     Observe,
     /// Asks for the runs, endings and pauses of servers, and the faults of pools. Answered by
@@ -504,7 +505,8 @@ pub enum EngineResponse {
     /// The service's [`VERSION`].
     Version(u32),
     /// The host's engines, stores, templates and pools.
-    Survey(HostCapabilities),
+    #[serde(rename = "Survey")]
+    Capabilities(HostCapabilities),
     /// The virtual servers that run.
     Running(Vec<Running>),
     /// The state of servers and pools.

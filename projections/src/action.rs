@@ -203,7 +203,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::LeasePolicySet | Kind::LeasesWaived | Kind::JobDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
-        Kind::HostSurveyed | Kind::VpsObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
+        Kind::HostCapabilitiesReported | Kind::VpsObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
         Kind::JobStepDone | Kind::JobStepFailed | Kind::JobHandedOver | Kind::LeftoverRemoved => return None,
         Kind::JobPlanned
         | Kind::BridgeObserved

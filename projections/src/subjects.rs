@@ -345,7 +345,7 @@ impl<'a> Subjects<'a> {
             E::PartitionDelisted(event) => self.address(event.network).customer(&event.partition),
             E::PartitionUnblocked(event) => self.address(event.source).customer(&event.partition),
             E::UnblockEnded(event) => self.address(event.source).customers(&event.partition),
-            E::HostSurveyed(event) => self.host(event.host),
+            E::HostCapabilitiesReported(event) => self.host(event.host),
             E::BridgeObserved(event) => self.host(event.host),
             E::CapacityMeasured(event) => self.host(event.host),
             E::LeasePolicySet(event) => self.host(event.host),

@@ -223,7 +223,7 @@ impl Undo {
             | Kind::WebhookTested
             | Kind::LicenseApplied
             | Kind::LicenseRemoved
-            | Kind::HostSurveyed
+            | Kind::HostCapabilitiesReported
             | Kind::DatasetDefined
             | Kind::DatasetRemoved
             | Kind::ImageUnpacked

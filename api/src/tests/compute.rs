@@ -147,7 +147,7 @@ pub(super) fn output_of(step: Step) -> Output {
 }
 
 /// A host with containers and two pools.
-pub(super) fn survey() -> HostCapabilities {
+pub(super) fn capabilities() -> HostCapabilities {
     let [name, about, location] = ["busybox", "A shell.", "/srv/pool"].map(str::to_owned);
     let pool = |name: &str| Pool {
         name: name.to_owned(),
@@ -168,7 +168,7 @@ pub(super) fn survey() -> HostCapabilities {
 
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
-    report(host, Report::Survey(Some(survey()), 20));
+    report(host, Report::Capabilities(Some(capabilities()), 20));
     for (path, form) in [
         ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),

@@ -12,7 +12,7 @@ use projections::alerts::Tracker;
 use projections::decide::{Channel, CommandBody, ComputeCommand, Report};
 use serde_json::{Value, json};
 
-use super::compute::{output_of, survey};
+use super::compute::{output_of, capabilities};
 use super::contract::check_answer;
 use super::host::{Client, Host};
 use crate::ports::Reads;
@@ -34,7 +34,7 @@ impl Site {
         let site =
             Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
-            site.report(host, Report::Survey(Some(survey()), 20));
+            site.report(host, Report::Capabilities(Some(capabilities()), 20));
             site.set_policy(host, UNPLUGS);
         }
         let server =
@@ -420,7 +420,7 @@ async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
 #[tokio::test]
 async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers() {
     let mut site = Site::start().await;
-    site.report(B, Report::Survey(None, 20));
+    site.report(B, Report::Capabilities(None, 20));
     site.look(0);
     site.look(20);
     let alert = site.alert("engines-down").await;

@@ -4,13 +4,13 @@ use log_format::event::BridgeState;
 use projections::decide::Report;
 use serde_json::json;
 
-use super::compute::{report, survey, work};
+use super::compute::{report, capabilities, work};
 use super::host::Host;
 use crate::ports::Reads;
 
 async fn on_a_switch(name: &str) -> Host {
     let host = Host::with_partitions().await;
-    report(&host, Report::Survey(Some(survey()), 20));
+    report(&host, Report::Capabilities(Some(capabilities()), 20));
     let form = json!({ "name": name, "range": "10.9.0.0/24", "bridge": "br0" });
     host.local().post("/api/v1/networks", &form).await.ok();
     let network = host.world.views().compute.network(name).unwrap().clone();

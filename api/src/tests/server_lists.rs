@@ -8,7 +8,7 @@ use log_format::event::{
 use projections::decide::{CommandBody, Report};
 use serde_json::{Value, json};
 
-use super::compute::survey;
+use super::compute::capabilities;
 use super::failover::{A, B, Site};
 
 fn column(list: &Value, member: &str) -> String {
@@ -91,10 +91,10 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
 #[tokio::test]
 async fn a_pool_that_another_host_shares_is_a_copy() {
     let site = Site::start().await;
-    let mut shared = survey();
+    let mut shared = capabilities();
     shared.pools[0].kind = StoreKind::Rbd;
     for (host, without) in [(B, "bare off"), (A, "")] {
-        site.report(host, Report::Survey(Some(shared.clone()), 20));
+        site.report(host, Report::Capabilities(Some(shared.clone()), 20));
         assert_eq!(column(&site.get("vps?only=no_copy").await, "name"), without);
     }
     assert!(site.get("vps/bare").await["safety"]["taken_over"].is_string());

@@ -397,7 +397,7 @@ events! {
     /// Virtual servers, their jobs and their copies.
     Compute(ComputeEvent) in Box {
         /// A host's engine service can do something else than before.
-        0x0c01 HostSurveyed(HostSurveyed), schema 1, Control, level 4;
+        0x0c01 HostCapabilitiesReported(HostCapabilitiesReported) as "HostSurveyed", schema 1, Control, level 4;
         /// A network was added or changed.
         0x0c02 NetworkDefined(NetworkDefined), schema 1, Audit, level 4;
         /// A network was removed.

@@ -26,26 +26,27 @@ impl PoolRef {
 
 /// The capabilities of a host's engine service have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostSurveyed {
+pub struct HostCapabilitiesReported {
     /// The host.
     pub host: HostId,
     /// The service's capabilities; `None`: the service does not answer.
-    pub survey: Option<HostCapabilities>,
+    #[serde(rename = "survey")]
+    pub capabilities: Option<HostCapabilities>,
     /// The seconds for which the host keeps replicated servers running after it loses contact with
     /// the cluster's majority; 0: no limit.
     pub lease_seconds: u32,
 }
 
-impl HostSurveyed {
+impl HostCapabilitiesReported {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, survey, lease_seconds } = self;
+        let Self { host, capabilities, lease_seconds } = self;
         out.word("host", host);
-        out.word("answers", survey.is_some());
-        if let Some(survey) = survey {
-            let engines = survey.engines.iter().filter(|(_, missing)| missing.is_none());
+        out.word("answers", capabilities.is_some());
+        if let Some(capabilities) = capabilities {
+            let engines = capabilities.engines.iter().filter(|(_, missing)| missing.is_none());
             out.list("engines", engines.map(|(engine, _)| engine.name()));
-            out.strings("pools", &survey.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>());
-            out.string("virtualization", &survey.virtualization.to_string());
+            out.strings("pools", &capabilities.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>());
+            out.string("virtualization", &capabilities.virtualization.to_string());
         }
         out.word("lease_seconds", lease_seconds);
     }

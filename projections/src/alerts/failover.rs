@@ -150,7 +150,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let is_down = shown.compute.down_since(host).is_some();
     let patience = match shown.is_active(host) {
-        true if shown.compute.survey_of(host).is_err() => AlertKind::EnginesDown.patience(),
+        true if shown.compute.capabilities_of(host).is_err() => AlertKind::EnginesDown.patience(),
         true if !is_down => Some(FAULT_SETTLES),
         true | false => None,
     };

@@ -10,7 +10,7 @@ use crate::read::Hosting;
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for host in shown.compute.engine_hosts().filter(|host| shown.compute.faults_of(*host).next().is_some()) {
         let about = About::host(host, &shown.host_name(host));
-        if !shown.is_active(host) || shown.compute.survey_of(host).is_err() {
+        if !shown.is_active(host) || shown.compute.capabilities_of(host).is_err() {
             // The alert about the host or its engine service stands for a stall.
             findings.undecided.insert(about.id(AlertKind::HostStalled));
         } else {

@@ -30,7 +30,7 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         location: "/srv".to_owned(),
         missing_prerequisite: None,
     };
-    let survey = HostCapabilities {
+    let capabilities = HostCapabilities {
         engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, None)],
         stores: vec![(StoreKind::Btrfs, None), (StoreKind::Qcow2, None)],
         virtualization: Virtualization::CpuFlagMissing,
@@ -53,7 +53,7 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
         },
         CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
         CommandBody::account(PartitionCreated { partition: CUSTOMER.to_owned() }),
-        CommandBody::compute(ComputeCommand::Report(Report::Survey(Some(survey), 20))),
+        CommandBody::compute(ComputeCommand::Report(Report::Capabilities(Some(capabilities), 20))),
         CommandBody::compute(ComputeCommand::add_plain_network(VpsNetwork {
             name,
             partition,

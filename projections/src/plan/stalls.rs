@@ -76,7 +76,7 @@ impl Stalls {
     pub fn due(&self, compute: &Compute, elected_at: Duration, now: Duration) -> Vec<Report> {
         let report = |(host, seen): (&HostId, &Seen)| {
             let lasted = seen.stalled_for(now).min(now.saturating_sub(elected_at));
-            let is_expected = compute.survey_of(*host).is_ok() && !compute.is_away(*host);
+            let is_expected = compute.capabilities_of(*host).is_ok() && !compute.is_away(*host);
             #[cfg(bug = "stall_untold")]
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
             let seconds = match compute.fault_since(*host, &HostFault::Stalled) {

@@ -148,7 +148,7 @@ impl Watch {
         let is_expected = |host: &HostId, network: &VpsNetwork| {
             *host != self.host
                 && !compute.is_away(*host)
-                && compute.survey_of(*host).is_ok()
+                && compute.capabilities_of(*host).is_ok()
                 && compute.path_of(*host, &network.name).is_some_and(|path| path.gateway.is_some())
         };
         let probed = |network: &VpsNetwork| {

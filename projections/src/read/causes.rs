@@ -86,7 +86,7 @@ fn sources_in(event: &Event) -> Vec<Source> {
         }
         Event::Compute(event) => match &**event {
             ComputeEvent::FaultObserved(event) if event.seconds.is_some() => Source::Fault(event.host),
-            ComputeEvent::HostSurveyed(event) if event.survey.is_none() => Source::Fault(event.host),
+            ComputeEvent::HostCapabilitiesReported(event) if event.capabilities.is_none() => Source::Fault(event.host),
             ComputeEvent::DrainSet(event) => Source::Drain(event.host),
             ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
             ComputeEvent::JobStarted(event) if interrupts(&event.work) => Source::Task(event.job),

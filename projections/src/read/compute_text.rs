@@ -42,12 +42,12 @@ fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
 pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) -> String {
     match event {
-        ComputeEvent::HostSurveyed(surveyed) => match &surveyed.survey {
-            Some(survey) => {
-                let pools = counted(survey.pools.len() as u64, "pool");
-                format!("The engine service of {} answers, with {pools}.", host(surveyed.host))
+        ComputeEvent::HostCapabilitiesReported(reported) => match &reported.capabilities {
+            Some(capabilities) => {
+                let pools = counted(capabilities.pools.len() as u64, "pool");
+                format!("The engine service of {} answers, with {pools}.", host(reported.host))
             }
-            None => format!("The engine service of {} does not answer.", host(surveyed.host)),
+            None => format!("The engine service of {} does not answer.", host(reported.host)),
         },
         ComputeEvent::NetworkDefined(defined) => {
             let with = if defined.network.has_decoys { "with" } else { "without" };

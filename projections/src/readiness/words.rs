@@ -131,7 +131,7 @@ impl Gap<'_> {
 
     /// Names the newest processor model that all unfit standbys have, unless one has no KVM.
     fn fit_standbys(&self, compute: &Compute, name: &str) -> String {
-        let newest = |host| compute.survey_of(host).ok()?.virtualization.below(CpuModel::V3);
+        let newest = |host| compute.capabilities_of(host).ok()?.virtualization.below(CpuModel::V3);
         let model = self.servers.iter().map(|vps| newest(unfit_standby(compute, vps)?)).min().flatten();
         model.map_or_else(
             || "storage list".to_owned(),

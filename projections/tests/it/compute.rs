@@ -91,7 +91,7 @@ impl Cluster {
         }
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
         for host in [ONE, TWO, THREE] {
-            cluster.report(host, Report::Survey(Some(survey()), 20));
+            cluster.report(host, Report::Capabilities(Some(capabilities()), 20));
         }
         cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
         cluster.pbx = cluster.create(new("pbx"));
@@ -215,7 +215,7 @@ impl Cluster {
         let (name, addresses) =
             (Text::new(format!("host{host}").as_bytes()), vec![[10, 1, 0, 100 + number].into()]);
         self.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
-        self.report(host, Report::Survey(Some(survey()), 20));
+        self.report(host, Report::Capabilities(Some(capabilities()), 20));
         self.promise(host, None);
         host
     }
@@ -328,7 +328,7 @@ impl Cluster {
     }
 }
 
-fn survey() -> HostCapabilities {
+fn capabilities() -> HostCapabilities {
     let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
     HostCapabilities {
         engines: vec![(engine, None), (EngineKind::Qemu, None)],

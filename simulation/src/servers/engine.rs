@@ -199,7 +199,7 @@ impl Engine {
         self.is_up().then(|| running.chain(paused).collect())
     }
 
-    pub(super) fn survey(&self) -> Option<HostCapabilities> {
+    pub(super) fn capabilities(&self) -> Option<HostCapabilities> {
         let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
         let pool = |name: &String| Pool {
             name: name.clone(),
@@ -279,7 +279,7 @@ impl Engine {
             | EngineRequest::IsUnchanged(fence, ..)
             | EngineRequest::Snapshot(fence, _) => self.admit(*fence),
             EngineRequest::Version
-            | EngineRequest::Survey
+            | EngineRequest::Capabilities
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
             | EngineRequest::Liveness
@@ -341,7 +341,7 @@ impl Engine {
                 self.fill_volume(ceph, *fence, &pool, writes)?;
             }
             EngineRequest::Version
-            | EngineRequest::Survey
+            | EngineRequest::Capabilities
             | EngineRequest::Observe
             | EngineRequest::Audio(_)
             | EngineRequest::Liveness

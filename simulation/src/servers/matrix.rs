@@ -288,7 +288,7 @@ fn other_pool(plain: &PlainCluster) -> PoolRef {
 fn machine(plain: &mut PlainCluster) -> Result<VpsId, Violation> {
     plain.site.engines.values_mut().for_each(|engine| engine.has_machines = true);
     let has_pool =
-        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.survey.pools.len());
+        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.capabilities.pools.len());
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
     let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
     let new = NewVps::named("machine", Source::Image("/disk".to_owned()));

@@ -48,7 +48,7 @@ pub(super) struct Shell {
     /// Whether a transfer to this host waits for a majority, and when it last asked for one.
     receiving: (bool, Duration),
     /// Since when the log has lacked the engine's capabilities.
-    survey_due: Option<Duration>,
+    capabilities_due: Option<Duration>,
     /// Why the process stops, and when it ends at the latest.
     leaving: Option<(Absence, Duration)>,
     watch: Option<Watch>,
@@ -142,7 +142,7 @@ impl Site {
         let at = Situation { compute, lease_seconds, now };
         let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
         self.take_answers(&mut process, context);
-        self.report_survey(&mut process);
+        self.report_capabilities(&mut process);
         self.watch_and_prepare(&mut process, context);
         for _ in 0..MAX_ROUNDS {
             process.reconciler.advance(at, &mut process.effects);
@@ -207,25 +207,25 @@ impl Site {
     }
 
     /// Leases are held before the log says so, as in the product's task.
-    fn report_survey(&mut self, process: &mut Process<'_>) {
+    fn report_capabilities(&mut self, process: &mut Process<'_>) {
         let Process { host, shell, reconciler, at, .. } = process;
-        let survey = self.engines.get(host).and_then(|engine| engine.survey());
-        if at.compute.has_survey(*host, survey.as_ref(), at.lease_seconds) {
-            shell.survey_due = None;
+        let capabilities = self.engines.get(host).and_then(|engine| engine.capabilities());
+        if at.compute.has_capabilities(*host, capabilities.as_ref(), at.lease_seconds) {
+            shell.capabilities_due = None;
             return;
         }
-        let since = *shell.survey_due.get_or_insert(at.now);
-        let needs_renewal = survey.is_some() && 0 < at.lease_seconds && !at.compute.has_leases(*host);
+        let since = *shell.capabilities_due.get_or_insert(at.now);
+        let needs_renewal = capabilities.is_some() && 0 < at.lease_seconds && !at.compute.has_leases(*host);
         let renewal = if needs_renewal && since <= at.now {
             reconciler.leases.renewal_since(since)
         } else {
             Some(Ok(()))
         };
         if let Some(renewal) = renewal.filter(|_| since <= at.now) {
-            shell.survey_due = Some(at.now + 2 * PAUSE);
+            shell.capabilities_due = Some(at.now + 2 * PAUSE);
             renewal
                 .iter()
-                .for_each(|()| self.report(*host, Report::Survey(survey.clone(), at.lease_seconds)));
+                .for_each(|()| self.report(*host, Report::Capabilities(capabilities.clone(), at.lease_seconds)));
         }
     }
 

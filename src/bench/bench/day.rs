@@ -103,7 +103,7 @@ fn draw(count: &mut u64) -> [u8; 16] {
     Sha256::digest(count.to_be_bytes()).first_chunk().copied().unwrap_or_default()
 }
 
-fn survey() -> HostCapabilities {
+fn capabilities() -> HostCapabilities {
     let (engine, kind) = (EngineKind::Lxc, StoreKind::Btrfs);
     HostCapabilities {
         engines: vec![(engine, None)],
@@ -175,7 +175,7 @@ impl Cluster {
                 HOUSEKEEPING,
                 CommandBody::EnrolHost { host, name, addresses: Vec::new(), peer: None },
             )?;
-            self.report(host, Report::Survey(Some(survey()), 15))?;
+            self.report(host, Report::Capabilities(Some(capabilities()), 15))?;
         }
         let place = PoolRef {
             host: self.state().engine_hosts().next().context("no host has a pool")?,

@@ -66,7 +66,7 @@ impl CephFiles {
 /// The state of each shared pool of this host; nothing if it has none.
 pub fn findings(config: &Config) -> Vec<Finding> {
     let client = Client::at(config.engines.clone());
-    let pools = super::storage::query_capabilities(&client).into_iter().flat_map(|survey| survey.pools);
+    let pools = super::storage::query_capabilities(&client).into_iter().flat_map(|capabilities| capabilities.pools);
     let examine = |pool: String| {
         let finding = |health, text: &str| Finding {
             subject: "ceph",

@@ -254,10 +254,10 @@ fn print_host_warnings(row: &HostStorage) {
 
 fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
-        let survey = ensure_engine_service_runs(&host.load()?)?;
+        let capabilities = ensure_engine_service_runs(&host.load()?)?;
         let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
-        if is_bare && !survey.pools.is_empty() {
-            let pools: Vec<_> = survey.pools.iter().map(|pool| plain(&pool.name)).collect();
+        if is_bare && !capabilities.pools.is_empty() {
+            let pools: Vec<_> = capabilities.pools.iter().map(|pool| plain(&pool.name)).collect();
             output::set("pools", &pools);
             println!("the engine service runs; its pools: {}", pools.join(", "));
             return Ok(());
@@ -291,8 +291,8 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
 }
 
 pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
-    let answer = block_on(async { client.order(EngineRequest::Survey).await.map_err(anyhow::Error::from) });
-    if let Ok(EngineResponse::Survey(survey)) = answer { Some(survey) } else { None }
+    let answer = block_on(async { client.order(EngineRequest::Capabilities).await.map_err(anyhow::Error::from) });
+    if let Ok(EngineResponse::Capabilities(capabilities)) = answer { Some(capabilities) } else { None }
 }
 
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
@@ -301,8 +301,8 @@ pub(crate) fn ensure_engine_service_runs(
     Config { data, engines: own, .. }: &Config,
 ) -> Result<HostCapabilities, Failure> {
     let (client, (unit, folder)) = (Client::at(own.clone()), ENGINE_UNIT_AND_DIRECTORY);
-    if let Some(survey) = query_capabilities(&client) {
-        return Ok(survey);
+    if let Some(capabilities) = query_capabilities(&client) {
+        return Ok(capabilities);
     }
     if !rustix::process::geteuid().is_root() {
         let advice =

@@ -100,7 +100,7 @@ pub(crate) fn current() -> Virtualization {
 
 /// The same for the host's survey, with the processor models that it lacks. A test guest that has
 /// failed runs again in a thread: one that hangs must not make the service seem silent.
-pub(crate) fn for_survey() -> Virtualization {
+pub(crate) fn for_capabilities() -> Virtualization {
     static RETRY: Mutex<Option<JoinHandle<Virtualization>>> = Mutex::new(None);
     let failure = held(&LAST_GUEST).filter(Result::is_err);
     let result = failure.map_or_else(current, |failure| {

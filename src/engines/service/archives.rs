@@ -30,7 +30,7 @@ impl Service {
         match request {
             ArchiveRequest::Describe(manifests) => self.describe(&manifests).map(|()| EngineResponse::Done),
             ArchiveRequest::AdoptPool { name, path } => {
-                self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Survey(self.survey()))
+                self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Capabilities(self.capabilities()))
             }
             ArchiveRequest::StoredServers(pool) => self.stored_servers(&pool, context).map(EngineResponse::StoredServers),
             ArchiveRequest::AwaitImport(fence) => {

@@ -75,7 +75,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         | EngineRequest::Migration(_)
         | EngineRequest::Repository(..)
         | EngineRequest::ShutDown
-        | EngineRequest::Survey
+        | EngineRequest::Capabilities
         | EngineRequest::Observe
         | EngineRequest::Audio(_)
         | EngineRequest::Liveness

@@ -36,7 +36,7 @@ impl Service {
         checks::request(&request)?;
         if let EngineRequest::Wipe(fence) = request {
             self.alone.allow_wipe(fence.vps)?;
-        } else if request == EngineRequest::Survey {
+        } else if request == EngineRequest::Capabilities {
             self.alone.note_host();
         }
         self.name_image(&mut request);
@@ -48,13 +48,13 @@ impl Service {
         request: EngineRequest,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let (done, survey) = (|()| EngineResponse::Done, |()| EngineResponse::Survey(self.survey()));
+        let (done, capabilities) = (|()| EngineResponse::Done, |()| EngineResponse::Capabilities(self.capabilities()));
         let started = EngineResponse::Started;
         let called = EngineResponse::Called;
         let make_pool = |name: &str, kind, site: &_| self.pools.make(name, kind, site, context);
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
-            EngineRequest::Survey => Ok(survey(())),
+            EngineRequest::Capabilities => Ok(capabilities(())),
             EngineRequest::Watch(orders) => self.watch(orders).map(EngineResponse::Findings),
             EngineRequest::Alone(request) => self.execute_alone_request(request),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
@@ -68,7 +68,7 @@ impl Service {
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
-            EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(survey),
+            EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(capabilities),
             EngineRequest::Inspect(vps) => self.inspect(vps).map(EngineResponse::Usage),
             EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
             EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
@@ -76,7 +76,7 @@ impl Service {
             EngineRequest::Measure { vps, pool, point } => self.measure_point(vps, &pool, point, context),
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
             EngineRequest::Check(needs) => self.check(&needs, context).map(done),
-            EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(survey),
+            EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
@@ -127,11 +127,11 @@ impl Service {
         self.measure_volume(vps, context).map(|size| EngineResponse::Bytes(size.for_quota))
     }
 
-    pub(super) fn survey(&self) -> HostCapabilities {
+    pub(super) fn capabilities(&self) -> HostCapabilities {
         HostCapabilities {
             engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.missing_prerequisite())).collect(),
             stores: Pools::stores(),
-            virtualization: virtualization::for_survey(),
+            virtualization: virtualization::for_capabilities(),
             templates: catalogue::templates(engine(EngineKind::Lxc).missing_prerequisite().as_ref()),
             pools: self.pools.survey(),
         }

@@ -49,7 +49,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         match request {
             SharedRequest::MakePool(name, access, key) => {
-                self.pools.make_shared(&name, &access, &key).map(|()| EngineResponse::Survey(self.survey()))
+                self.pools.make_shared(&name, &access, &key).map(|()| EngineResponse::Capabilities(self.capabilities()))
             }
             SharedRequest::Examine(pool) => self.pools.shared(&pool)?.examine().map(EngineResponse::Advice),
             SharedRequest::Inherit(wanted) => self.inherit(&wanted, context).map(|()| EngineResponse::Done),

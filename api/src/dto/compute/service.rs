@@ -55,7 +55,7 @@ impl<'a> ComputeView<'a> {
     /// serve.
     pub(crate) fn true_state(self, vps: &decide::Vps) -> ServerState {
         let state = self.compute.state_of(vps);
-        let answers = self.is_active(vps.place.host) && self.compute.survey_of(vps.place.host).is_ok();
+        let answers = self.is_active(vps.place.host) && self.compute.capabilities_of(vps.place.host).is_ok();
         // The state is unknown while the host does not answer, unless a running task determines it,
         // or the server answers its standbys.
         if (!answers || self.may_be_unplugged(vps))

@@ -9,8 +9,8 @@ use super::{ComputeView, cause, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
     pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
-        let survey = self.compute.host(host).map(|known| &known.survey);
-        let pools = survey.into_iter().flat_map(|survey| &survey.pools).map(|pool| {
+        let capabilities = self.compute.host(host).map(|known| &known.capabilities);
+        let pools = capabilities.into_iter().flat_map(|capabilities| &capabilities.pools).map(|pool| {
             let space = spaces.iter().find(|space| space.pool == pool.name);
             Pool {
                 name: escape_for_display(&pool.name),
@@ -22,8 +22,8 @@ impl ComputeView<'_> {
                 missing: pool.missing_prerequisite.as_ref().map(shown_prerequisite),
             }
         });
-        let engines = survey.into_iter().flat_map(|survey| &survey.engines);
-        let stores = survey.into_iter().flat_map(|survey| &survey.stores);
+        let engines = capabilities.into_iter().flat_map(|capabilities| &capabilities.engines);
+        let stores = capabilities.into_iter().flat_map(|capabilities| &capabilities.stores);
         let ability = |name: &str, missing: &Option<MissingPrerequisite>| Ability {
             name: name.to_owned(),
             missing: missing.as_ref().map(shown_prerequisite),
@@ -32,9 +32,9 @@ impl ComputeView<'_> {
             host: self.host(host),
             active: self.is_active(host),
             missing: self.compute.missing_for_containers(host).as_ref().map(shown_prerequisite),
-            virtualization: survey.map(|survey| escape_for_display(&survey.virtualization.to_string())),
-            virtualization_code: survey.map(|survey| virtualization_code(&survey.virtualization)),
-            virtualization_warning: survey.and_then(|survey| self.virtualization_warning(host, survey)),
+            virtualization: capabilities.map(|capabilities| escape_for_display(&capabilities.virtualization.to_string())),
+            virtualization_code: capabilities.map(|capabilities| virtualization_code(&capabilities.virtualization)),
+            virtualization_warning: capabilities.and_then(|capabilities| self.virtualization_warning(host, capabilities)),
             engines: engines.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
             stores: stores.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
             pools: pools.collect(),
@@ -48,9 +48,9 @@ impl ComputeView<'_> {
         }
     }
 
-    fn virtualization_warning(self, host: HostId, survey: &HostCapabilities) -> Option<String> {
-        (!survey.virtualization.is_active()).then(|| {
-            let (name, reason) = (self.host_name(host), escape_for_display(&survey.virtualization.to_string()));
+    fn virtualization_warning(self, host: HostId, capabilities: &HostCapabilities) -> Option<String> {
+        (!capabilities.virtualization.is_active()).then(|| {
+            let (name, reason) = (self.host_name(host), escape_for_display(&capabilities.virtualization.to_string()));
             format!(
                 "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is disabled \
                  for VPSs on this host."
@@ -60,8 +60,8 @@ impl ComputeView<'_> {
 
     /// Lists the templates of all hosts. `this` is the host that handles the request.
     pub(crate) fn templates(self, this: HostId) -> TemplateList {
-        let surveys = hosts_for_servers(self.views).filter_map(|host| self.compute.survey_of(host).ok());
-        let mut all: Vec<_> = surveys.flat_map(|survey| &survey.templates).collect();
+        let surveys = hosts_for_servers(self.views).filter_map(|host| self.compute.capabilities_of(host).ok());
+        let mut all: Vec<_> = surveys.flat_map(|capabilities| &capabilities.templates).collect();
         // Report a missing prerequisite only if no host can use the template.
         all.sort_by_key(|template| (&template.name, template.engine, template.missing_prerequisite.is_some()));
         all.dedup_by_key(|template| (template.name.clone(), template.engine));

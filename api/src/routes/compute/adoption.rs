@@ -50,7 +50,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let (mut answer, pools, awaited) = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at()).host(host);
-        let pools = views.compute.host(host).map(|known| known.survey.pools.clone()).unwrap_or_default();
+        let pools = views.compute.host(host).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
         let answer =
             PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() };
         (answer, pools, views.compute.awaited_pools(host).to_vec())

@@ -80,7 +80,7 @@ pub(super) fn first_pool(app: &App, host: HostId) -> String {
     views
         .compute
         .host(host)
-        .and_then(|known| Some(known.survey.pools.first()?.name.clone()))
+        .and_then(|known| Some(known.capabilities.pools.first()?.name.clone()))
         .unwrap_or_default()
 }
 

@@ -33,7 +33,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
         (call.rights()?, context.cluster(), answering_hosts(&call.app), &call.app.ports);
     let hosts: Vec<(HostId, bool)> = context.view(|views| {
         let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        members.map(|row| (row.host, views.compute.survey_of(row.host).is_ok())).collect()
+        members.map(|row| (row.host, views.compute.capabilities_of(row.host).is_ok())).collect()
     });
     let measure = |(host, has_engines): (HostId, bool)| {
         let answers = answering.contains(&host);

@@ -36,7 +36,7 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let (now, app) = (context.now(), call.app.clone());
     let asked: Vec<HostId> = context.view(|views| {
         let answers = |host: &HostId| {
-            ComputeView::new(views, now).is_active(*host) && views.compute.survey_of(*host).is_ok()
+            ComputeView::new(views, now).is_active(*host) && views.compute.capabilities_of(*host).is_ok()
         };
         hosts_for_servers(views).filter(answers).collect()
     });

@@ -143,15 +143,15 @@ fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
         })
     };
     let [name, about, location] = ["debian", "Debian.", "/srv/pool"].map(str::to_owned);
-    let survey = HostCapabilities {
+    let capabilities = HostCapabilities {
         engines: vec![(EngineKind::Lxc, None), (EngineKind::Qemu, missing())],
         stores: vec![(StoreKind::Btrfs, None), (StoreKind::Zfs, None), (StoreKind::Qcow2, missing())],
         virtualization: Virtualization::Active,
         templates: vec![Template { name, engine: EngineKind::Lxc, about, missing_prerequisite: None }],
         pools: vec![Pool { name: "btrfs".to_owned(), kind: StoreKind::Btrfs, location, missing_prerequisite: None }],
     };
-    let surveys = results.map(|virtualization| Some(HostCapabilities { virtualization, ..survey.clone() }));
-    surveys.map(|survey| HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into()).into()
+    let surveys = results.map(|virtualization| Some(HostCapabilities { virtualization, ..capabilities.clone() }));
+    surveys.map(|capabilities| HostCapabilitiesReported { host: HostId::new(1), capabilities, lease_seconds: 20 }.into()).into()
 }
 
 fn servers() -> Vec<Event> {

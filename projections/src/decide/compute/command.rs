@@ -245,7 +245,7 @@ pub enum RoutineResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
     /// The capabilities of the host's engine service, and the host's lease time in seconds.
-    Survey(Option<HostCapabilities>, u32),
+    Capabilities(Option<HostCapabilities>, u32),
     /// The condition of a virtual server.
     Condition {
         /// The server.

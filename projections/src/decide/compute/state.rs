@@ -59,7 +59,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EngineHost {
     /// The engine service's capabilities when it last answered.
-    pub survey: HostCapabilities,
+    #[serde(rename = "survey")]
+    pub capabilities: HostCapabilities,
     /// Whether the engine service answers.
     pub is_answering: bool,
     /// When the log last recorded that the engine service does not answer.
@@ -420,7 +421,7 @@ impl Compute {
 
     /// Finds a pool by its host and name.
     pub fn pool(&self, place: &PoolRef) -> Option<&Pool> {
-        self.host(place.host)?.survey.pools.iter().find(|pool| pool.name == place.pool)
+        self.host(place.host)?.capabilities.pools.iter().find(|pool| pool.name == place.pool)
     }
 
     /// Every network, in order of name.

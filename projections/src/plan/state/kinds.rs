@@ -138,7 +138,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::HostModeSet
         | Kind::HostVersionsReported
         | Kind::HostRenumbered
-        | Kind::HostSurveyed
+        | Kind::HostCapabilitiesReported
         | Kind::HostReplaced
         | Kind::JoinTokenIssued
         | Kind::JoinTokenRevoked

@@ -209,14 +209,14 @@ fn a_machine_gets_whole_processors_only() {
 #[test]
 fn the_disk_of_a_machine_only_grows_and_a_container_has_no_firmware() {
     let mut cluster = Cluster::new();
-    let mut machines = survey();
+    let mut machines = capabilities();
     machines.engines.push((EngineKind::Qemu, None));
     machines.pools.push(Pool {
         name: "disks".to_owned(),
         kind: StoreKind::Qcow2,
         ..machines.pools[0].clone()
     });
-    cluster.report(ONE, Report::Survey(Some(machines), 20));
+    cluster.report(ONE, Report::Capabilities(Some(machines), 20));
     let source = Source::Image("/srv/pbx.ova".to_owned());
     let machine = cluster.create(NewVps {
         engine: Some(EngineKind::Qemu),

@@ -81,9 +81,9 @@ fn a_pool_that_fills_is_judged_once_and_small_changes_are_not_logged() {
 #[test]
 fn a_limit_for_io_is_refused_where_it_would_not_hold() {
     let mut cluster = Cluster::new();
-    let mut on_zfs = survey();
+    let mut on_zfs = capabilities();
     on_zfs.pools[0].kind = StoreKind::Zfs;
-    cluster.report(ONE, Report::Survey(Some(on_zfs), 20));
+    cluster.report(ONE, Report::Capabilities(Some(on_zfs), 20));
     cluster.refuse(set_option(cluster.pbx, VpsOption::Io(5)), "invalid_value", "cannot be kept on ZFS");
 }
 

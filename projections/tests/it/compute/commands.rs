@@ -34,7 +34,7 @@ fn reports() -> Vec<Report> {
         [RoutineResult::Unchanged, RoutineResult::Changed, RoutineResult::Copied(7), RoutineResult::Failed];
     let leftover = Leftover { place: main_pool(TWO), vps: VPS, remains: LeftoverKind::Snapshot(POINT) };
     vec![
-        Report::Survey(Some(survey()), 20),
+        Report::Capabilities(Some(capabilities()), 20),
         Report::Condition { vps: VPS, generation: 3, condition: Condition::Running(Some(mac(9))) },
         Report::Step { job: JOB, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
         Report::Cleared { leftover: leftover.clone(), is_kept: true },

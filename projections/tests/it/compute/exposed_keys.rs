@@ -15,9 +15,9 @@ fn tell(cluster: &mut Cluster, command: CertificateCommand) {
 /// A cluster whose server "phones" has the certificate "first", for a name of the provider.
 fn certified(engine: EngineKind) -> (Cluster, VpsId) {
     let mut cluster = Cluster::new();
-    let mut survey = survey();
-    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
-    cluster.report(ONE, Report::Survey(Some(survey), 20));
+    let mut capabilities = capabilities();
+    capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
+    cluster.report(ONE, Report::Capabilities(Some(capabilities), 20));
     for partition in ["alpha", "bravo"] {
         cluster.order(CommandBody::account(PartitionCreated { partition: partition.to_owned() }));
     }

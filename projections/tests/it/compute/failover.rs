@@ -133,7 +133,7 @@ fn a_server_without_a_point_on_a_working_host_has_no_target() {
     cluster.create(new("uncopied"));
     cluster.lose(ONE);
     assert_eq!(cluster.failover("uncopied"), Some(Err(FailoverHold::NoTarget)));
-    cluster.report(TWO, Report::Survey(None, 20));
+    cluster.report(TWO, Report::Capabilities(None, 20));
     cluster.expect_hold(FailoverHold::NoTarget);
 }
 

@@ -154,9 +154,9 @@ fn a_telephone_system_from_a_template_is_restarted_when_it_hangs_unless_that_was
         [("asterisk", Vec::new(), true), ("asterisk", declined, false), ("busybox", Vec::new(), false)]
     {
         let mut cluster = Cluster::new();
-        let mut offer = survey();
+        let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
-        cluster.report(ONE, Report::Survey(Some(offer), 20));
+        cluster.report(ONE, Report::Capabilities(Some(offer), 20));
         let new = NewVps::named("hung", Source::Template(template.to_owned()));
         cluster.complete(ComputeCommand::Create(new, options, None));
         cluster.observe("hung", Condition::Running(None));

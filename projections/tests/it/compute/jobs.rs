@@ -107,7 +107,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
 fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.report(ONE, Report::Survey(Some(survey()), 0));
+    cluster.report(ONE, Report::Capabilities(Some(capabilities()), 0));
     cluster.lose(ONE);
     cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
     cluster.order(CommandBody::MarkHostActive { host: ONE });
@@ -186,7 +186,7 @@ fn a_job_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service()
     assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.job()), Some(ONE));
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
-    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.report(ONE, Report::Capabilities(None, 20));
     cluster.due();
     assert_eq!(cluster.failure(), Some(ProblemCode::EnginesUnreachable));
 }

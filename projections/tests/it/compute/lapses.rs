@@ -125,7 +125,7 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
 #[test]
 fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.report(ONE, Report::Capabilities(None, 20));
     cluster.world.pass(22);
     assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
     cluster.world.pass(1);

@@ -8,7 +8,7 @@ use super::*;
 /// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
 fn with_machine() -> (Cluster, VpsId) {
     let mut cluster = Cluster::new();
-    [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, survey().virtualization));
+    [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, capabilities().virtualization));
     let vps = cluster.create(machine("vm", "/srv/disk.qcow2"));
     let generation = cluster.vps("vm").generation;
     cluster.report(ONE, Report::Condition { vps, generation, condition: Condition::Running(None) });
@@ -16,9 +16,9 @@ fn with_machine() -> (Cluster, VpsId) {
 }
 
 fn report_kvm(cluster: &mut Cluster, host: HostId, virtualization: Virtualization) {
-    let mut survey = HostCapabilities { virtualization, ..survey() };
-    survey.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..survey.pools[0].clone() });
-    cluster.report(host, Report::Survey(Some(survey), 20));
+    let mut capabilities = HostCapabilities { virtualization, ..capabilities() };
+    capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
+    cluster.report(host, Report::Capabilities(Some(capabilities), 20));
 }
 
 fn machine(name: &str, path: &str) -> NewVps {

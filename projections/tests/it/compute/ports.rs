@@ -126,9 +126,9 @@ fn only_a_telephone_template_begins_closed_and_only_once_all_hosts_can_close_it(
         (Level::new(17), "asterisk", "others=open"),
     ] {
         let mut cluster = Cluster::at_level(level);
-        let mut offer = survey();
+        let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
-        cluster.report(ONE, Report::Survey(Some(offer), 20));
+        cluster.report(ONE, Report::Capabilities(Some(offer), 20));
         cluster.create(NewVps::named("made", Source::Template(template.to_owned())));
         assert_eq!(cluster.ports_of("made"), expected, "{template}");
     }

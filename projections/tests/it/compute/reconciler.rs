@@ -256,7 +256,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
     let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.vps("pbx")).as_secs();
     for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
         process.lease_seconds = seconds;
-        cluster.report(ONE, Report::Survey(Some(survey()), seconds));
+        cluster.report(ONE, Report::Capabilities(Some(capabilities()), seconds));
         assert_eq!(waits(&cluster), wait);
         let grant = process.round(&mut cluster).unwrap();
         assert_eq!(process.seconds_left(&grant), granted);

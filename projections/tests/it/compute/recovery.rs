@@ -241,10 +241,10 @@ impl Cluster {
         let addresses = vec![[10, 1, 0, 104].into()];
         new.order(CommandBody::EnrolHost { host: ONE, name: Text::new(b"heir"), addresses, peer: None });
         new.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-        new.report(ONE, Report::Survey(Some(survey()), 20));
+        new.report(ONE, Report::Capabilities(Some(capabilities()), 20));
         new.world.pass(1);
 
-        events.retain_mut(|recorded| state::fit(&mut recorded.event, ONE, &survey().pools).is_ok());
+        events.retain_mut(|recorded| state::fit(&mut recorded.event, ONE, &capabilities().pools).is_ok());
         let event =
             StateRestored { previous: ClusterId::new([7; 16]), saved_at: self.world.now, by: Actor::System };
         events.push(Recorded { observed_at: new.world.now, salt: Salt::default(), event: event.into() });

@@ -180,28 +180,28 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     for (found, wanted, words) in [
         (None, on_two.clone(), "does not answer; run `sudo palisade storage init` there"),
         (
-            Some(HostCapabilities { pools: Vec::new(), ..survey() }),
+            Some(HostCapabilities { pools: Vec::new(), ..capabilities() }),
             on_two.clone(),
             "`sudo palisade storage init --path FOLDER_ON_BTRFS`",
         ),
         (
-            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, missing())], ..survey() }),
+            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, missing())], ..capabilities() }),
             on_two.clone(),
             "`apt install lxc`",
         ),
         (
-            Some(HostCapabilities { templates: Vec::new(), ..survey() }),
+            Some(HostCapabilities { templates: Vec::new(), ..capabilities() }),
             on_two.clone(),
             "`palisade template list`",
         ),
         (
-            Some(survey()),
+            Some(capabilities()),
             NewVps { pool: Some("ssd".to_owned()), ..on_two.clone() },
             "`palisade storage list`",
         ),
     ] {
         let mut cluster = Cluster::new();
-        cluster.report(TWO, Report::Survey(found, 20));
+        cluster.report(TWO, Report::Capabilities(found, 20));
         cluster.refuse(create(wanted), "host_not_ready", words);
     }
     let mut cluster = Cluster::new();
@@ -211,7 +211,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
     cluster.refuse(create(NewVps { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
     cluster.lose(TWO);
     cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
-    cluster.report(ONE, Report::Survey(None, 20));
+    cluster.report(ONE, Report::Capabilities(None, 20));
     cluster.create(new("anywhere"));
     assert_eq!(cluster.vps("anywhere").place.host, THREE);
 }

@@ -48,9 +48,9 @@ impl Cluster {
     }
 
     pub(super) fn share(&mut self, host: HostId, location: &str) {
-        let (mut survey, location) = (survey(), location.to_owned());
-        survey.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
-        self.report(host, Report::Survey(Some(survey), 20));
+        let (mut capabilities, location) = (capabilities(), location.to_owned());
+        capabilities.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
+        self.report(host, Report::Capabilities(Some(capabilities), 20));
     }
 
     /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
@@ -196,7 +196,7 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
 #[test]
 fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     let mut cluster = Cluster::on_ceph();
-    let local = PoolRef { host: THREE, pool: survey().pools[0].name.clone() };
+    let local = PoolRef { host: THREE, pool: capabilities().pools[0].name.clone() };
     cluster.complete(ComputeCommand::MoveToPool(cluster.pbx, local, None));
     cluster.clean(THREE);
     cluster.lose(ONE);

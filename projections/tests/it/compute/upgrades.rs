@@ -27,7 +27,7 @@ fn began_at(level: u32) -> Cluster {
     }
     lead(&mut cluster);
     for host in HOSTS {
-        cluster.report(host, Report::Survey(Some(survey()), 20));
+        cluster.report(host, Report::Capabilities(Some(capabilities()), 20));
         cluster.promise(host, None);
     }
     cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
@@ -239,9 +239,9 @@ fn a_new_cluster_has_no_log_to_read() {
 #[test]
 fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     let mut cluster = began_at(17);
-    let mut offer = survey();
+    let mut offer = capabilities();
     offer.templates[0].name = "asterisk".to_owned();
-    cluster.report(ONE, Report::Survey(Some(offer), 20));
+    cluster.report(ONE, Report::Capabilities(Some(offer), 20));
     let names = ["plain", "declined", "stopped", "pbx"];
     for name in &names[..3] {
         let new = NewVps::named(name, Source::Template("asterisk".to_owned()));

@@ -39,7 +39,7 @@ impl World {
     pub(super) fn move_to_pool(&mut self, choice: &mut Choice) -> Option<()> {
         let (state, vps) = (self.source.state(), choice.server(self, Side::Source, |_| true)?);
         let host = if choice.chance(500) { vps.place.host } else { choice.host(self, |_| true)? };
-        let pools = state.host(host)?.survey.pools.iter().filter(|pool| {
+        let pools = state.host(host)?.capabilities.pools.iter().filter(|pool| {
             pool.name != vps.place.pool && Some(pool.kind.inner(vps.profile.engine)) == state.store_of(&vps)
         });
         let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;

@@ -42,6 +42,6 @@ fn a_pool_is_removed_with_its_cached_images_but_not_with_a_server() {
     host.ok(host.make_from(2, "root"));
     [1, 2].into_iter().for_each(|number| drop(host.ok(EngineRequest::Wipe(fence(number)))));
     assert_eq!(host.in_pool("points").len(), 1);
-    let EngineResponse::Survey(survey) = host.ok(remove) else { panic!("another answer") };
-    assert_eq!((survey.pools, capacity(&host, &[]).pools), (vec![], vec![]));
+    let EngineResponse::Capabilities(capabilities) = host.ok(remove) else { panic!("another answer") };
+    assert_eq!((capabilities.pools, capacity(&host, &[]).pools), (vec![], vec![]));
 }

@@ -218,16 +218,16 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
     host.refuses(make_template(fence(1), "busybox"), ProblemCode::Invalid, "no virtual machine");
 
     host.ok(make(fence(1), image(&plain), None));
-    let EngineResponse::Survey(survey) = host.ok(EngineRequest::Survey) else { panic!("another answer") };
+    let EngineResponse::Capabilities(capabilities) = host.ok(EngineRequest::Capabilities) else { panic!("another answer") };
     let start = EngineRequest::Start(fence(1), RunConfig { may_emulate: false, ..host.definition(1) });
     let check = check(&host, |needs| (needs.definition.may_emulate, needs.point) = (false, None));
-    if survey.virtualization == Virtualization::Active {
+    if capabilities.virtualization == Virtualization::Active {
         host.ok(check);
         host.ok(start);
         host.stop(1, 0);
     } else {
         host.refuses(check, ProblemCode::Missing, "allow emulation");
-        host.refuses(start, ProblemCode::Missing, &survey.virtualization.to_string());
+        host.refuses(start, ProblemCode::Missing, &capabilities.virtualization.to_string());
     }
     // As a snapshot from another host could have it.
     fs::copy(backed, disk_of(&host, 1)).unwrap();

@@ -64,10 +64,10 @@ fn a_pool_is_refused_where_it_could_do_harm() {
         ] {
             refuse("a", StoreKind::Zfs, existing(place), reason);
         }
-        let survey: Vec<_> =
+        let capabilities: Vec<_> =
             pools.survey().into_iter().map(|pool| (pool.name, pool.location, pool.missing_prerequisite)).collect();
         assert_eq!(
-            survey,
+            capabilities,
             [("folder".into(), "/mnt/good".into(), None), ("dataset".into(), "tank".into(), None)]
         );
     });

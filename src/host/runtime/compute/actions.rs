@@ -253,7 +253,7 @@ async fn send_engine_request(
     }
     match &answer {
         // Record a new pool in the log before the task that created it ends.
-        Ok(EngineResponse::Survey(_)) => drop(engines.refresh_capabilities().await),
+        Ok(EngineResponse::Capabilities(_)) => drop(engines.refresh_capabilities().await),
         Ok(_) => {}
         Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
         // The text may quote a guest.

@@ -61,7 +61,8 @@ pub(super) enum PeerEngineRequest {
     Progress,
     Space,
     Usage(VpsId),
-    Survey,
+    #[serde(rename = "Survey")]
+    Capabilities,
     Measure(HostId),
     Bridges,
     #[serde(rename = "Holdings")]
@@ -189,10 +190,10 @@ impl EngineHost {
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
         let _turn = self.surveying.lock().await;
-        let Ok(EngineResponse::Survey(survey)) = self.query(EngineRequest::Survey).await else {
+        let Ok(EngineResponse::Capabilities(capabilities)) = self.query(EngineRequest::Capabilities).await else {
             return Ok(false);
         };
-        self.report_capabilities(Some(survey)).await?;
+        self.report_capabilities(Some(capabilities)).await?;
         self.refresh_capacity().await.map(|()| true)
     }
 
@@ -207,19 +208,19 @@ impl EngineHost {
         if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
     }
 
-    pub(super) async fn report_capabilities(&self, survey: Option<HostCapabilities>) -> Result<(), String> {
+    pub(super) async fn report_capabilities(&self, capabilities: Option<HostCapabilities>) -> Result<(), String> {
         let lease = self.wanted_lease_seconds();
-        if self.host.views().compute.has_survey(self.local_host_id(), survey.as_ref(), lease) {
+        if self.host.views().compute.has_capabilities(self.local_host_id(), capabilities.as_ref(), lease) {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
-        if survey.is_some() && 0 < lease && !self.host.views().compute.has_leases(self.local_host_id()) {
+        if capabilities.is_some() && 0 < lease && !self.host.views().compute.has_leases(self.local_host_id()) {
             let since = since_boot();
             let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
             let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;
             renewal.map_err(|problem| problem.detail)?;
         }
-        self.report(Report::Survey(survey, lease)).await
+        self.report(Report::Capabilities(capabilities, lease)).await
     }
 
     /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
@@ -357,7 +358,7 @@ impl EngineHost {
                 self.host.confirm().await;
                 serde_json::to_vec(&self.call_echo(vps).await)
             }
-            PeerEngineRequest::Survey => serde_json::to_vec(&self.refresh_capabilities().await?),
+            PeerEngineRequest::Capabilities => serde_json::to_vec(&self.refresh_capabilities().await?),
             PeerEngineRequest::Bridges => {
                 // The host that asks may have added a network a moment ago.
                 self.host.confirm().await;
@@ -467,7 +468,7 @@ impl Engines for EngineHost {
     }
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
-        self.request_from_host::<bool>(host, PeerEngineRequest::Survey).map(drop).boxed()
+        self.request_from_host::<bool>(host, PeerEngineRequest::Capabilities).map(drop).boxed()
     }
 
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {

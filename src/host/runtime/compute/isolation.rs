@@ -39,7 +39,7 @@ impl BackgroundTask for IsolationTask {
         let (next, host) = (Next::OnLogOrAfter(POLL_INTERVAL), Arc::clone(&self.engines.host));
         let (revision, has_service) = {
             let compute = &host.views().compute;
-            (compute.revision(), compute.survey_of(host.identity.host).is_ok())
+            (compute.revision(), compute.capabilities_of(host.identity.host).is_ok())
         };
         let now = host.clocks.now().monotonic;
         let is_current =

@@ -79,7 +79,7 @@ impl BackgroundTask for ManifestTask {
         let (revision, (wanted, lacking)) = {
             let compute = &host.views().compute;
             // A service that does not answer has an alert of its own.
-            if self.revision == Some(compute.revision()) || compute.survey_of(host.identity.host).is_err() {
+            if self.revision == Some(compute.revision()) || compute.capabilities_of(host.identity.host).is_err() {
                 return TaskOutcome::ok(next);
             }
             (compute.revision(), self.plan(Manifests { compute, cluster: host.identity.cluster }))

@@ -64,7 +64,7 @@ impl RoutingTask {
         let (this, now, peers) = (host.identity.host, host.clocks.now(), host.peers());
         let own = host.address_of(this).map(|address| (this, address.ip()));
         let views = host.views();
-        views.compute.survey_of(this).ok()?;
+        views.compute.capabilities_of(this).ok()?;
         let fresh = self
             .answered
             .as_ref()
@@ -100,7 +100,7 @@ impl RoutingTask {
 
     fn lastingly_silent(&mut self, compute: &Compute, silent: &[HostId], now: Duration) -> Vec<HostId> {
         let answering =
-            silent.iter().filter(|peer| !compute.is_away(**peer) && compute.survey_of(**peer).is_ok());
+            silent.iter().filter(|peer| !compute.is_away(**peer) && compute.capabilities_of(**peer).is_ok());
         self.silent_since =
             answering.map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now))).collect();
         let is_known =

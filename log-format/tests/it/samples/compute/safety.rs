@@ -200,7 +200,7 @@ pub(super) fn shared_pools() -> Vec<Event> {
         (StoreKind::Rbd, ["192.0.2.1", "pbx", "palisade"].map(str::to_owned));
     let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
     let pools = vec![Pool { name: "shared".to_owned(), kind, location: "0d53/pbx".to_owned(), missing_prerequisite: None }];
-    let survey = Some(HostCapabilities {
+    let capabilities = Some(HostCapabilities {
         engines: Vec::new(),
         stores: Vec::new(),
         virtualization: Virtualization::Active,
@@ -217,7 +217,7 @@ pub(super) fn shared_pools() -> Vec<Event> {
             by: Actor::System,
         }
         .into(),
-        HostSurveyed { host: HostId::new(1), survey, lease_seconds: 20 }.into(),
+        HostCapabilitiesReported { host: HostId::new(1), capabilities, lease_seconds: 20 }.into(),
         JobPlanned { job: JOB, steps: vec![Step::Detach, Step::Attach], cause: None }.into(),
         JobStepDone { job: JOB, step: Step::Fence, output: Output::Fenced(vec!["192.0.2.9:0/7".to_owned()]) }
             .into(),

@@ -137,7 +137,7 @@ impl Compute {
         });
         let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));
         datasets
-            .find(|dataset| !self.is_away(dataset.place.host) && self.survey_of(dataset.place.host).is_ok())
+            .find(|dataset| !self.is_away(dataset.place.host) && self.capabilities_of(dataset.place.host).is_ok())
     }
 
     pub(in crate::decide::compute) fn apply_repository_defined(

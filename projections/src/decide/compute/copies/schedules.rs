@@ -148,7 +148,7 @@ impl<'a> Rules<'a> {
                     .host_is_active(*host)
                     .ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
                 self.compute
-                    .survey_of(*host)
+                    .capabilities_of(*host)
                     .map(drop)
                     .map_err(|missing| self.host_not_ready_error(*host, &missing))
             }

@@ -71,7 +71,7 @@ impl Compute {
         let kind = self.store_of(vps);
         let others =
             self.hosts.iter().filter(|(host, _)| **host != vps.place.host && !self.is_removed(**host));
-        others.flat_map(|(_, known)| &known.survey.pools).any(|pool| Some(pool.kind) == kind)
+        others.flat_map(|(_, known)| &known.capabilities.pools).any(|pool| Some(pool.kind) == kind)
     }
 
     /// The pools among which the next copy's is chosen; none while the target is expected back.

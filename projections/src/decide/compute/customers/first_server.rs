@@ -74,7 +74,7 @@ impl Compute {
 
     fn has_other_host_for(&self, vps: &Vps) -> bool {
         let has_pool = |host| {
-            let mut pools = self.host(host).into_iter().flat_map(|known| &known.survey.pools);
+            let mut pools = self.host(host).into_iter().flat_map(|known| &known.capabilities.pools);
             pools.any(|pool| Some(pool.kind) == self.store_of(vps))
         };
         self.engine_hosts().any(|host| host != vps.place.host && !self.is_away(host) && has_pool(host))

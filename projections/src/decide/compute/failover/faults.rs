@@ -62,7 +62,7 @@ impl Compute {
     /// fault is not that of a host.
     pub(in crate::decide::compute) fn has_uplink_anywhere(&self, cards: &[Nic]) -> bool {
         self.engine_hosts().any(|host| {
-            self.survey_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, cards).is_none()
+            self.capabilities_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, cards).is_none()
         })
     }
 
@@ -70,7 +70,7 @@ impl Compute {
     fn had_uplink_after(&self, cards: &[Nic], lost: Timestamp) -> bool {
         self.silent.iter().any(|(host, heard)| {
             REPORTS_APART < heard.since(lost)
-                && self.survey_of(*host).is_ok()
+                && self.capabilities_of(*host).is_ok()
                 && self.lost_uplink(*host, cards).is_none()
         })
     }

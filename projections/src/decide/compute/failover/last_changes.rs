@@ -40,7 +40,7 @@ impl Rules<'_> {
     fn can_send_from(&self, place: &PoolRef) -> bool {
         self.silent_since(place.host).is_none()
             && self.compute.down_since(place.host).is_none()
-            && self.compute.survey_of(place.host).is_ok()
+            && self.compute.capabilities_of(place.host).is_ok()
             && self.compute.pool_broken_since(place).is_none()
     }
 

@@ -24,7 +24,7 @@ impl Compute {
     /// Whether a host has no pool yet, and this one may be about to come back with its data.
     pub fn awaits_pool(&self, place: &PoolRef) -> bool {
         self.awaited_pools(place.host).iter().any(|pool| pool.name == place.pool)
-            && self.host(place.host).is_none_or(|known| known.survey.pools.is_empty())
+            && self.host(place.host).is_none_or(|known| known.capabilities.pools.is_empty())
     }
 
     /// Why another machine cannot take the place of a silent host now.
@@ -41,7 +41,7 @@ impl Compute {
     /// What lies in a shared pool stays with the former host, and goes on as after any removal.
     pub(in crate::decide::compute) fn apply_host_replaced(&mut self, event: &HostReplaced, at: Timestamp) {
         let &HostReplaced { former, host } = event;
-        let had = self.host(former).map(|known| known.survey.pools.clone()).unwrap_or_default();
+        let had = self.host(former).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
         let (shared, mut own): (Vec<_>, Vec<_>) =
             had.into_iter().partition(|pool| pool.kind == StoreKind::Rbd);
         own.extend(self.awaited_pools.remove(&former).unwrap_or_default());

@@ -103,7 +103,7 @@ impl Compute {
     fn other_pool_like(&self, former: &PoolRef) -> Option<PoolRef> {
         let kind = self.pool(former).map(|pool| pool.kind);
         let members = self.hosts.iter().filter(|(host, _)| !self.is_removed(**host));
-        let pools = members.flat_map(|(host, known)| known.survey.pools.iter().map(|pool| (*host, pool)));
+        let pools = members.flat_map(|(host, known)| known.capabilities.pools.iter().map(|pool| (*host, pool)));
         let (host, pool) = pools.min_by_key(|(host, pool)| (Some(pool.kind) != kind, self.is_away(*host)))?;
         Some(PoolRef { host, pool: pool.name.clone() })
     }

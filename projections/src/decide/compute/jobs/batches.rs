@@ -289,7 +289,7 @@ impl Rules<'_> {
         let Some(vps) = self.compute.vps(id).filter(|vps| vps.is_on == is_on) else {
             return Some(BatchItemState::Cancelled);
         };
-        if let Err(why) = self.survey_of_active_host(vps.place.host) {
+        if let Err(why) = self.capabilities_of_active_host(vps.place.host) {
             return Some(BatchItemState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
         }
         match (self.compute.state_of(vps), &vps.condition.0) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine_protocol::VOLUME_IN_THE_WAY;
 use log_format::event::{
-    Condition, Event, HostCapabilities, HostSurveyed, JobHandedOver, JobKind, JobOutcome, JobStepDone,
+    Condition, Event, HostCapabilities, HostCapabilitiesReported, JobHandedOver, JobKind, JobOutcome, JobStepDone,
     JobStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, VpsObserved,
 };
 use log_format::ids::{Epoch, HostId, VpsId};
@@ -26,7 +26,7 @@ const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 impl Rules<'_> {
     pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
         match report {
-            Report::Survey(survey, lease_seconds) => self.record_capabilities(survey, lease_seconds),
+            Report::Capabilities(capabilities, lease_seconds) => self.record_capabilities(capabilities, lease_seconds),
             Report::Condition { vps, generation, condition } => self.record_condition(vps, generation, condition),
             Report::Step { job, step, failures, result } => {
                 let job =
@@ -94,14 +94,14 @@ impl Rules<'_> {
 
     fn record_capabilities(
         &self,
-        survey: Option<HostCapabilities>,
+        capabilities: Option<HostCapabilities>,
         lease_seconds: u32,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         // Without a survey a host gets no pool, and so no server.
         let is_new =
-            !self.model.is_witness(host) && !self.compute.has_survey(host, survey.as_ref(), lease_seconds);
-        is_new.then(|| vec![HostSurveyed { host, survey, lease_seconds }.into()])
+            !self.model.is_witness(host) && !self.compute.has_capabilities(host, capabilities.as_ref(), lease_seconds);
+        is_new.then(|| vec![HostCapabilitiesReported { host, capabilities, lease_seconds }.into()])
     }
 
     fn record_condition(&self, id: VpsId, generation: u64, condition: Condition) -> Option<Vec<Event>> {
@@ -319,7 +319,7 @@ impl Rules<'_> {
             return Some(self.host_inactive_problem(lost));
         }
         let host = awaited.filter(|_| is_long_ago(job.started_at))?;
-        let missing = self.compute.survey_of(host).err()?;
+        let missing = self.compute.capabilities_of(host).err()?;
         Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &missing)))
     }
 
@@ -366,10 +366,10 @@ impl Rules<'_> {
 
 impl Compute {
     /// Whether the log already records these capabilities and this lease time for the host.
-    pub fn has_survey(&self, host: HostId, survey: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
+    pub fn has_capabilities(&self, host: HostId, capabilities: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
         let known = self.host(host).filter(|known| known.is_answering);
-        known.map(|known| (&known.survey, known.lease_seconds))
-            == survey.map(|survey| (survey, lease_seconds))
+        known.map(|known| (&known.capabilities, known.lease_seconds))
+            == capabilities.map(|capabilities| (capabilities, lease_seconds))
     }
 }
 

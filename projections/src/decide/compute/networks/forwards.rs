@@ -165,7 +165,7 @@ impl<'a> Rules<'a> {
             return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7"));
         }
         if let Some(host) = self.model.hosts.owner(at) {
-            return self.survey_of_active_host(host).map(|_| Some(host));
+            return self.capabilities_of_active_host(host).map(|_| Some(host));
         }
         let is_usable = |network: &&VpsNetwork| {
             self.compute.routing_of(network).is_routed

@@ -35,7 +35,7 @@ impl Compute {
     pub fn orphans(&self) -> BTreeSet<(VpsId, PoolRef)> {
         let has_ceph = |host: &HostId| {
             self.host(*host)
-                .is_some_and(|own| own.survey.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
+                .is_some_and(|own| own.capabilities.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
         };
         if !self.removed.iter().any(has_ceph) {
             return BTreeSet::new();

@@ -143,7 +143,7 @@ impl<'a> Rules<'a> {
         }
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
             let suitable = known
-                .survey
+                .capabilities
                 .pools
                 .iter()
                 .filter(|pool| pool.kind != StoreKind::Rbd && pool.kind.engine() == engine_for(&source));

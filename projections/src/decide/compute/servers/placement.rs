@@ -60,12 +60,12 @@ impl<'a> Needs<'a> {
         }
     }
 
-    fn lacks_virtualization(&self, survey: &HostCapabilities) -> bool {
-        self.engine == EngineKind::Qemu && !self.may_emulate && !survey.virtualization.is_active()
+    fn lacks_virtualization(&self, capabilities: &HostCapabilities) -> bool {
+        self.engine == EngineKind::Qemu && !self.may_emulate && !capabilities.virtualization.is_active()
     }
 
-    fn suits_processor(&self, survey: &HostCapabilities) -> bool {
-        !self.lacks_virtualization(survey) && survey.virtualization.below(self.cpu_model).is_none()
+    fn suits_processor(&self, capabilities: &HostCapabilities) -> bool {
+        !self.lacks_virtualization(capabilities) && capabilities.virtualization.below(self.cpu_model).is_none()
     }
 
     /// What a server needs that is new on a host: that, and memory and room.
@@ -93,9 +93,9 @@ fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
 
 impl Compute {
     /// What a host's engine service can do, or what is missing for the service to run there.
-    pub fn survey_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
+    pub fn capabilities_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
         match self.host(host) {
-            Some(known) if known.is_answering => Ok(&known.survey),
+            Some(known) if known.is_answering => Ok(&known.capabilities),
             Some(_) => {
                 Err(missing_prerequisite(PrerequisiteSentence::ServiceSilent.text(), "sudo palisade storage init"))
             }
@@ -105,7 +105,7 @@ impl Compute {
 
     /// Whether a host answers, and has no KVM for this machine or lacks its processor model.
     pub(crate) fn lacks_processor_for(&self, host: HostId, vps: &VpsSpec) -> bool {
-        self.survey_of(host).is_ok_and(|survey| !Needs::of(vps).suits_processor(survey))
+        self.capabilities_of(host).is_ok_and(|capabilities| !Needs::of(vps).suits_processor(capabilities))
     }
 
     /// What a host lacks to run a container.
@@ -119,14 +119,14 @@ impl Compute {
         host: HostId,
         kind: StoreKind,
     ) -> Result<&Pool, MissingPrerequisite> {
-        first_usable_pool(self.survey_of(host)?.pools.iter().filter(|pool| pool.kind == kind), || {
+        first_usable_pool(self.capabilities_of(host)?.pools.iter().filter(|pool| pool.kind == kind), || {
             missing_pool(kind)
         })
     }
 
     /// The pool in which a host that answers could run a server now.
     pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Needs<'_>) -> Option<PoolRef> {
-        let can_run = needs.suits_processor(self.survey_of(host).ok()?);
+        let can_run = needs.suits_processor(self.capabilities_of(host).ok()?);
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.network(&own.network));
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
@@ -147,14 +147,14 @@ impl Compute {
     }
 
     fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
-        let survey = self.survey_of(host)?;
-        let engine = survey.engines.iter().find(|(engine, _)| *engine == needs.engine);
+        let capabilities = self.capabilities_of(host)?;
+        let engine = capabilities.engines.iter().find(|(engine, _)| *engine == needs.engine);
         if let Some(missing) = engine.and_then(|(_, missing)| missing.clone()) {
             return Err(missing);
         }
         if let Some(Source::Template(name)) = needs.source {
             let found =
-                survey.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
+                capabilities.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
             let unknown = format!("it has no template {name} for {}", needs.engine.name());
             found
                 .ok_or_else(|| missing_prerequisite(&unknown, "palisade template list"))?
@@ -177,7 +177,7 @@ impl Compute {
             None => missing_pool(needs.store.unwrap_or(usual)),
         };
         let place = |pool: &Pool| PoolRef { host, pool: pool.name.clone() };
-        let mut pools = Vec::from_iter(survey.pools.iter().filter(suits));
+        let mut pools = Vec::from_iter(capabilities.pools.iter().filter(suits));
         pools.retain(|pool| !self.is_being_removed(&place(pool)));
         pools.sort_by_key(|pool| {
             (
@@ -223,12 +223,12 @@ impl Rules<'_> {
         }
     }
 
-    pub(in crate::decide::compute) fn survey_of_active_host(
+    pub(in crate::decide::compute) fn capabilities_of_active_host(
         &self,
         host: HostId,
     ) -> Result<&HostCapabilities, Refused> {
         self.need_active_host(host)?;
-        self.compute.survey_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
+        self.compute.capabilities_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
     }
 
     /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
@@ -237,15 +237,15 @@ impl Rules<'_> {
         host: HostId,
         needs: Needs<'_>,
     ) -> Result<PoolRef, Refused> {
-        let survey = self.survey_of_active_host(host)?;
+        let capabilities = self.capabilities_of_active_host(host)?;
         if needs.must_fit.is_some() && self.compute.is_draining(host) {
             let name = self.host_name(host);
             let detail =
                 format!("host {name} is drained and takes no server; run `palisade host undrain {name}`");
             return Err(Refused::Conflict("host_draining", detail));
         }
-        if needs.lacks_virtualization(survey) {
-            let (name, reason) = (self.host_name(host), &survey.virtualization);
+        if needs.lacks_virtualization(capabilities) {
+            let (name, reason) = (self.host_name(host), &capabilities.virtualization);
             return Err(Refused::Conflict(
                 "no_virtualization",
                 format!(
@@ -275,7 +275,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn need_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
-        let newest = self.compute.host(host).and_then(|known| known.survey.virtualization.below(model));
+        let newest = self.compute.host(host).and_then(|known| known.capabilities.virtualization.below(model));
         newest.map_or(Ok(()), |newest| {
             let detail = format!(
                 "the processor of host {} lacks features of {model}; choose another host, or use --cpu-model {newest}",

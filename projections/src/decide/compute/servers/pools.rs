@@ -75,9 +75,9 @@ impl Rules<'_> {
         }
         // That is how a shared pool gets other monitors, or another key.
         let is_repeated = kind == StoreKind::Rbd && self.compute.is_shared(&place);
-        let survey =
-            if is_repeated { self.survey_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
-        if let Some((_, Some(missing))) = survey.stores.iter().find(|(store, _)| *store == kind) {
+        let capabilities =
+            if is_repeated { self.capabilities_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
+        if let Some((_, Some(missing))) = capabilities.stores.iter().find(|(store, _)| *store == kind) {
             return Err(self.host_not_ready_error(place.host, missing));
         }
         self.start(None, place, JobKind::MakePool { kind, site })
@@ -90,19 +90,19 @@ impl Rules<'_> {
     ) -> Result<&HostCapabilities, Refused> {
         self.rights.need(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
-        let survey = self.survey_of_active_host(place.host)?;
+        let capabilities = self.capabilities_of_active_host(place.host)?;
         if self.compute.pool(place).is_some() || self.compute.open_jobs().any(|job| job.at == *place) {
             return Err(Refused::Exists("pool", place.pool.clone()));
         }
-        if MAX_POOLS <= survey.pools.len() {
+        if MAX_POOLS <= capabilities.pools.len() {
             return Err(Refused::Full("pools on this host", MAX_POOLS));
         }
-        Ok(survey)
+        Ok(capabilities)
     }
 
     /// Refuses a pool that is not there, or whose host does not answer.
     pub(in crate::decide::compute) fn need_pool(&self, place: &PoolRef) -> Result<(), Refused> {
-        self.survey_of_active_host(place.host)?;
+        self.capabilities_of_active_host(place.host)?;
         if self.compute.pool(place).is_none() || self.compute.is_being_removed(place) {
             let host = self.host_name(place.host);
             let advice = format!("is no pool of host {host}; `palisade storage list` shows them");

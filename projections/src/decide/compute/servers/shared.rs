@@ -88,7 +88,7 @@ impl Compute {
                 self.hosts.iter().filter(|(host, _)| **host != place.host && !self.is_removed(**host));
             others.filter_map(move |(host, known)| {
                 let pool = known
-                    .survey
+                    .capabilities
                     .pools
                     .iter()
                     .find(|pool| pool.kind == StoreKind::Rbd && pool.location == location)?;

@@ -158,7 +158,7 @@ impl Rules<'_> {
     /// The pool to which a server comes back: its own, unless another host is named or its own does
     /// not answer. A host that has recovery points of the server then comes first.
     fn place_for_failback(&self, vps: &Vps, to: Option<HostId>) -> Result<PoolRef, Refused> {
-        let own = self.survey_of_active_host(vps.place.host).map(|_| vps.place.clone());
+        let own = self.capabilities_of_active_host(vps.place.host).map(|_| vps.place.clone());
         let is_bound = to.map_or(own.is_ok(), |to| to == vps.place.host);
         #[cfg(bug = "failback_needs_its_host")]
         let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");

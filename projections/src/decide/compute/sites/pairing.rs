@@ -203,7 +203,7 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn invite(&self, new: NewInvitation) -> Decided {
         let NewInvitation { name, id, key, secret_hash, host, partition, policy: change } = new;
         let before = self.check_site(&name, id, true)?.and_then(Site::policy);
-        self.survey_of_active_host(host)?;
+        self.capabilities_of_active_host(host)?;
         let mut policy = before.cloned().unwrap_or_else(|| SourcePolicy {
             host,
             partition: SYSTEM.to_owned(),

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostSurveyed,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostCapabilitiesReported,
     JobKind, JobStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
     Step, VpsAdded, VpsChanged, VpsMoved, VpsObserved, VpsOption, VpsPowerSet, VpsSpec,
 };
@@ -130,7 +130,7 @@ impl Compute {
     #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
-            ComputeEvent::HostSurveyed(surveyed) => self.apply_host_surveyed(surveyed, at),
+            ComputeEvent::HostCapabilitiesReported(reported) => self.apply_host_capabilities(reported, at),
             ComputeEvent::PartitionListed(listed) => self.lists.apply_listed(listed, at),
             ComputeEvent::PartitionDelisted(delisted) => self.lists.apply_delisted(delisted, at),
             ComputeEvent::PartitionUnblocked(unblocked) => self.lists.apply_unblocked(unblocked, at),
@@ -431,14 +431,14 @@ impl Compute {
         self.enter_epoch(*id);
     }
 
-    fn apply_host_surveyed(&mut self, surveyed: &HostSurveyed, at: Timestamp) {
-        let HostSurveyed { host, survey, lease_seconds } = surveyed.clone();
-        if let Some(survey) = survey {
+    fn apply_host_capabilities(&mut self, reported: &HostCapabilitiesReported, at: Timestamp) {
+        let HostCapabilitiesReported { host, capabilities, lease_seconds } = reported.clone();
+        if let Some(capabilities) = capabilities {
             self.usage.expect(host);
-            let is_missing = |awaited: &Pool| survey.pools.iter().all(|pool| pool.name != awaited.name);
+            let is_missing = |awaited: &Pool| capabilities.pools.iter().all(|pool| pool.name != awaited.name);
             self.awaited_pools.entry(host).and_modify(|awaited| awaited.retain(is_missing));
             let failed_at = Timestamp::ZERO;
-            self.hosts.insert(host, EngineHost { survey, is_answering: true, failed_at, lease_seconds });
+            self.hosts.insert(host, EngineHost { capabilities, is_answering: true, failed_at, lease_seconds });
             self.pass_images_on();
         } else if let Some(known) = self.hosts.get_mut(&host) {
             (known.is_answering, known.failed_at) = (false, at);

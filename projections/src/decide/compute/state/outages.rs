@@ -341,8 +341,8 @@ impl Compute {
     pub(super) fn follow_faults(&mut self, event: &ComputeEvent, at: Timestamp) {
         if let ComputeEvent::FaultObserved(observed) = event {
             self.follow_host(observed.host, at);
-        } else if let ComputeEvent::HostSurveyed(surveyed) = event {
-            self.follow_host(surveyed.host, at);
+        } else if let ComputeEvent::HostCapabilitiesReported(reported) = event {
+            self.follow_host(reported.host, at);
         } else if let ComputeEvent::ServersAsked(asked) = event {
             asked.servers.iter().for_each(|id| _ = self.follow_fault(*id, Some(at), at));
         }

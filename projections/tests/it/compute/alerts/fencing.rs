@@ -70,7 +70,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             scene.cluster.promise(ONE, Some(Absence::Stopped(10)));
             scene.cluster.lose(ONE);
         }),
-        (AlertKind::EnginesDown, |scene| _ = scene.cluster.report(ONE, Report::Survey(None, 20))),
+        (AlertKind::EnginesDown, |scene| _ = scene.cluster.report(ONE, Report::Capabilities(None, 20))),
         (AlertKind::HostStalled, |scene| scene.cluster.note_fault(ONE, HostFault::Stalled, true)),
     ];
     for (kind, fail) in failures {

@@ -10,8 +10,8 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::HostInactive, |scene| scene.cluster.lose(THREE), |scene| scene.cluster.revive(THREE)),
     (
         AlertKind::EnginesDown,
-        |scene| _ = scene.cluster.report(ONE, Report::Survey(None, 20)),
-        |scene| _ = scene.cluster.report(ONE, Report::Survey(Some(survey()), 20)),
+        |scene| _ = scene.cluster.report(ONE, Report::Capabilities(None, 20)),
+        |scene| _ = scene.cluster.report(ONE, Report::Capabilities(Some(capabilities()), 20)),
     ),
     (
         AlertKind::HostStalled,

@@ -45,7 +45,7 @@ pub(super) const ROWS: &[Row] = &[
         |scene| scene.cluster.share(TWO, "fsid/pbx"),
     ),
     (AlertKind::PoolAwaited, reinstall, |scene| {
-        _ = scene.cluster.report(HostId::new(4), Report::Survey(Some(survey()), 20))
+        _ = scene.cluster.report(HostId::new(4), Report::Capabilities(Some(capabilities()), 20))
     }),
     (AlertKind::UpdateFailed, fail_an_update, |scene| scene.cluster.world.pass(86_400)),
     (

@@ -37,7 +37,7 @@ impl Places {
             Some(vps) => Vec::from_iter(vps.forwards().and_then(|own| compute.forwarding_host(own))),
             None => compute
                 .engine_hosts()
-                .filter(|host| !compute.is_away(*host) && compute.survey_of(*host).is_ok())
+                .filter(|host| !compute.is_away(*host) && compute.capabilities_of(*host).is_ok())
                 .collect(),
         };
         Self { server: server.map(|vps| (vps.place.host, vps.id)), hosts }
