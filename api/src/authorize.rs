@@ -150,7 +150,7 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
         ));
     }
     let is_in_own = matches!(permission, Permission::HasInOwn(_));
-    if is_in_own { caller.rights.need_in_own(privilege) } else { caller.rights.need(privilege) }?;
+    if is_in_own { caller.rights.require_in_own(privilege) } else { caller.rights.require(privilege) }?;
     Ok(())
 }
 

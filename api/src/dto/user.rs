@@ -65,7 +65,7 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
 
 pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestamp) -> Me {
     let own = rights.user.and_then(|id| accounts.user(id));
-    let in_own = OF_OWN_SYSTEMS.into_iter().filter(|one| rights.need_in_own(*one).is_ok());
+    let in_own = OF_OWN_SYSTEMS.into_iter().filter(|one| rights.require_in_own(*one).is_ok());
     Me {
         name: name.to_owned(),
         user: own.map(|own| user(own, rights, accounts, now)),

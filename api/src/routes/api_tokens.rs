@@ -75,7 +75,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
 }
 
 async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
-    call.rights()?.need_a_person()?;
+    call.rights()?.require_person()?;
     let owner = owner(&call)?;
     let posted: PostApiToken = call.json().await?;
     let (write, ports) = (call.write()?, &call.app.ports);

@@ -154,7 +154,7 @@ fn is_name(text: &str) -> bool {
 }
 
 /// Refuses a caller who does not reach every partition, before anything outside the log is asked.
-fn need_all_partitions(rights: &Rights) -> Result<(), Refused> {
+fn require_all_partitions(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
 }

@@ -110,7 +110,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     check_freshness(&call.app, route.permission, route.path, call.caller()?)?;
     call.take_shared_parameters(route)?;
     if is_write {
-        call.rights()?.need_to_write()?;
+        call.rights()?.require_write_access()?;
     }
     if route.takes_if_match() {
         call.take_if_match().await?;

@@ -113,12 +113,12 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
     let filter = entry_filter::take(&mut call)?;
     let Query { topics } = call.query()?;
     let (app, mut topics) = (Arc::clone(&call.app), parse_topics(topics.as_deref())?);
-    if let Err(refusal) = call.rights()?.need(Privilege::SipRead) {
+    if let Err(refusal) = call.rights()?.require(Privilege::SipRead) {
         topics.retain(|topic| *topic == Topic::Entry);
         topics.first().ok_or(refusal)?;
     }
     if topics == BTreeSet::from([Topic::Entry]) {
-        call.rights()?.need_in_own(Privilege::LogRead)?;
+        call.rights()?.require_in_own(Privilege::LogRead)?;
     }
     let (pass, places) = (call.pass()?, call.stream_place()?);
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
@@ -286,7 +286,7 @@ impl EventStream {
 
     /// The message of the topic `entry`, if the client wants it and may see something of it.
     fn whole(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
-        let is_wanted = self.topics.contains(&Topic::Entry) && rights.need_in_own(Privilege::LogRead).is_ok();
+        let is_wanted = self.topics.contains(&Topic::Entry) && rights.require_in_own(Privilege::LogRead).is_ok();
         let envelope = (is_wanted && self.filter.fits(envelope)).then(|| envelope.clone())?;
         let entry = Viewer { rights, views: &self.app.ports.reads.views() }.entry(
             index,
@@ -329,7 +329,7 @@ impl EventStream {
     /// A stream ends with its credential, or with the right to read.
     fn check_rights(&self) -> Result<Rights, Ended> {
         let may_read = |rights: &Rights| match self.has_only_entries() {
-            true => rights.need_in_own(Privilege::LogRead).is_ok(),
+            true => rights.require_in_own(Privilege::LogRead).is_ok(),
             false => rights.has(Privilege::SipRead),
         };
         self.pass.rights(&self.app).filter(may_read).ok_or(Ended)

@@ -35,7 +35,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 /// The caller, who must be a user in a session.
 fn person(call: &Call) -> Result<User, ApiError> {
-    call.rights()?.need_a_person()?;
+    call.rights()?.require_person()?;
     call.own_user()
 }
 

@@ -103,7 +103,7 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
             each_attack: choice.each_attack,
             daily_summary: choice.daily_summary,
             has_mail_server: views.mail.server.is_some(),
-            may_choose: views.accounts.rights_of(&user, None).need_in_own(Privilege::SipRead).is_ok(),
+            may_choose: views.accounts.rights_of(&user, None).require_in_own(Privilege::SipRead).is_ok(),
             alerts: may_choose_alerts && views.mail.wants_alerts(&user, &views.compute),
             may_choose_alerts,
             cluster_sends: ClusterSends {

@@ -106,7 +106,7 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let Question { user, action, target, token } = call.query()?;
     let (user, rights, now) = (call.find_user(&user)?, call.rights()?, context.now());
     if rights.user != Some(user.id) {
-        rights.need(Privilege::UserRead)?;
+        rights.require(Privilege::UserRead)?;
     }
     let privilege = Privilege::from_name(&action).ok_or_else(|| {
         let known = Privilege::ALL.map(Privilege::name).join(", ");

@@ -64,7 +64,7 @@ async fn a_wrong_bearer_token_fails_despite_a_valid_cookie() {
 }
 
 #[tokio::test]
-async fn writes_by_cookie_need_the_csrf_token() {
+async fn writes_by_cookie_require_the_csrf_token() {
     let host = Host::start();
     let signed_in = host.signed_in().await;
     let before = host.world.applied();

@@ -239,7 +239,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
 }
 
 #[tokio::test]
-async fn calls_need_their_privilege_and_each_reader_is_audited_once() {
+async fn calls_require_their_privilege_and_each_reader_is_audited_once() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
@@ -275,7 +275,7 @@ async fn calls_need_their_privilege_and_each_reader_is_audited_once() {
 }
 
 #[tokio::test]
-async fn a_servers_output_and_a_command_as_its_check_need_the_right_to_enter_it() {
+async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_it() {
     let host = Host::with_partitions().await;
     set_up(&host).await;
     let role = json!({ "name": "editor", "privileges": ["vps.read", "vps.edit"] });

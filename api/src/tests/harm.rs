@@ -104,7 +104,7 @@ async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
 }
 
 #[tokio::test]
-async fn sip_ports_that_leave_out_those_in_use_need_a_confirmation() {
+async fn sip_ports_that_leave_out_those_in_use_require_a_confirmation() {
     let host = Host::start();
     super::partners::report(&host);
     let local = host.local();

@@ -98,7 +98,7 @@ async fn an_export_can_be_imported_by_another_cluster() {
 }
 
 #[tokio::test]
-async fn private_networks_and_hosts_with_a_prefix_need_a_confirmation() {
+async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
     let host = Host::start();
     let (client, file) = (host.local(), "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n");
     let asked = import(&client, "deny/import?dry_run=false", "text/plain", file).await;

@@ -57,7 +57,7 @@ fn tested(outcome: TestOutcome) -> Event {
 }
 
 #[test]
-fn incidents_are_events_that_need_attention() {
+fn incidents_are_events_that_require_attention() {
     let last = BlockReason::Attack {
         rule: Rule::Decoy,
         attack: AttackKind::Register,

@@ -147,7 +147,7 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
 }
 
 #[tokio::test]
-async fn log_in_details_need_a_server_and_the_users_own_link() {
+async fn log_in_details_require_a_server_and_the_users_own_link() {
     let host = Host::with_partitions().await;
     let added =
         host.local().post("/api/v1/users", &json!({ "email": "ana@a.net", "role": "viewer" })).await.ok();

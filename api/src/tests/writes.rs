@@ -291,7 +291,7 @@ async fn invalid_settings_name_their_field() {
 }
 
 #[tokio::test]
-async fn countries_that_lock_out_known_addresses_need_two_confirmations() {
+async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
     let host = Host::start();
     let client = host.signed_in().await;
     let shown = client.get(SETTINGS).await.json();

@@ -79,7 +79,8 @@ pub struct HostOutlook {
     /// Whether the other hosts could still decide.
     pub keeps_majority: bool,
     pub fail_over: usize,
-    pub need_a_person: usize,
+    #[serde(rename = "need_a_person")]
+    pub require_person: usize,
     pub no_copy: usize,
     pub switched_off: usize,
     /// The age of the oldest among the copies from which its servers would start.

@@ -54,7 +54,8 @@ pub struct HostReadiness {
     /// They would be back by themselves.
     pub fail_over: Vec<String>,
     /// A person could take them over.
-    pub need_a_person: Vec<String>,
+    #[serde(rename = "need_a_person")]
+    pub require_person: Vec<String>,
     /// No other host could start them.
     pub no_copy: Vec<String>,
     /// They are switched off, and another host has a copy.

@@ -168,21 +168,21 @@ pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Fail
     let form = PostSuspension { reason: reason.unwrap_or_default().to_owned() };
     let changed: PartitionChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
-    need_settled(&changed, "stopped")
+    require_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     let changed: PartitionChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
     let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
     println!("resumed {name}; servers that run: {}", plain(&running));
-    need_settled(&changed, "started")
+    require_settled(&changed, "started")
 }
 
 fn waiting_path(name: &str, verb: &str) -> String {
     format!("{}/{verb}?wait={WAIT_SECONDS}", resource_path("partitions", name))
 }
 
-fn need_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure> {
+fn require_settled(changed: &PartitionChanged, wanted: &str) -> Result<(), Failure> {
     if changed.pending.is_empty() {
         return Ok(());
     }

@@ -215,7 +215,7 @@ pub struct Keys {
 }
 
 impl Keys {
-    fn need_repository(&self, repository: Option<&str>) -> Result<(), Failure> {
+    fn require_repository(&self, repository: Option<&str>) -> Result<(), Failure> {
         if repository.is_none() && (self.password_stdin || self.env_file.is_some()) {
             return Err(Failure::Usage(
                 "a password and keys are for a repository; add --restic REPOSITORY".to_owned(),
@@ -247,7 +247,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             without_state,
             never_delete,
         } => {
-            keys.need_repository(restic.as_deref())?;
+            keys.require_repository(restic.as_deref())?;
             let (password, variables) = keys.read()?;
             let form = PostDataset {
                 name: dataset.name.clone(),

@@ -114,10 +114,10 @@ fn pool_in_words(pool: &Pool) -> String {
 }
 
 fn outlook(own: &HostUsage) -> String {
-    let HostOutlook { keeps_majority, fail_over, need_a_person, no_copy, .. } = own.if_it_dies;
+    let HostOutlook { keeps_majority, fail_over, require_person, no_copy, .. } = own.if_it_dies;
     let servers = health::listed(&[
         (fail_over as u64, "fails over", "fail over"),
-        (need_a_person as u64, "needs a person", "need a person"),
+        (require_person as u64, "needs a person", "need a person"),
         (no_copy as u64, "has no replica", "have no replica"),
     ]);
     match (keeps_majority, servers.is_empty()) {

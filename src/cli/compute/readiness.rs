@@ -24,7 +24,7 @@ const HOSTS: Table<HostReadiness, 5> = Table {
             Some(seconds) => format!("the last {}", seconds_in_words(seconds)),
         };
         let [back, waiting, without] =
-            [&host.fail_over, &host.need_a_person, &host.no_copy].map(|names| names.len().to_string());
+            [&host.fail_over, &host.require_person, &host.no_copy].map(|names| names.len().to_string());
         [plain(&host.name), back, waiting, without, lost]
     },
     empty: "no host runs servers",

@@ -33,7 +33,7 @@ impl Servers {
         if let [name] = self.names.as_slice() {
             return act_on(name);
         }
-        self.need_all()?;
+        self.require_all()?;
         let (mut seen, mut failed, mut code) = (BTreeSet::new(), Vec::new(), None);
         for name in self.names.iter().filter(|name| seen.insert(name.to_lowercase())) {
             let failure = act_on(name).err();
@@ -52,7 +52,7 @@ impl Servers {
     }
 
     /// A mistyped name ends the command before it has changed anything.
-    fn need_all(&self) -> Result<(), Failure> {
+    fn require_all(&self) -> Result<(), Failure> {
         for name in &self.names {
             let path = format!("{}?usage=false", resource_path("vps", name));
             let answer = block_on(self.host.client()?.ask("GET", &path, None))?;

@@ -285,7 +285,7 @@ pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Fai
     let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
     output::push("tasks", &task);
     update_started(&task);
-    need_success(&task).map(|()| task)
+    require_success(&task).map(|()| task)
 }
 
 /// The answer that has started a task has its state of that moment, and is the command's result.
@@ -307,7 +307,7 @@ fn update_started(task: &VpsTask) {
 }
 
 /// The error of a task that has failed or was cancelled.
-pub(super) fn need_success(task: &VpsTask) -> Result<(), Failure> {
+pub(super) fn require_success(task: &VpsTask) -> Result<(), Failure> {
     let (problem, id) = (problem_text(task.problem.as_ref()), short_id(&task.id));
     match (&task.state, task.problem.as_ref().map(|problem| &problem.code)) {
         (TaskState::Completed, _) => Ok(()),

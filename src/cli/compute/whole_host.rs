@@ -137,7 +137,7 @@ fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
 /// Prints one line about a task's server, and returns whether the task has done its work.
 fn print_result(host: &Host, task: &VpsTask) -> bool {
     let id = task.vps.as_ref().map_or("-", |vps| &vps.id);
-    let settled = tasks::need_success(task).and_then(|()| shown::wait_until_settled(host, id));
+    let settled = tasks::require_success(task).and_then(|()| shown::wait_until_settled(host, id));
     match &settled {
         Ok(vps) if task.overdue => println!("{}; {OVERDUE}", shown::format_location(vps)),
         Ok(vps) => println!("{}", shown::format_location(vps)),

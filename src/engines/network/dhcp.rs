@@ -46,7 +46,7 @@ fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     })
 }
 
-fn need_dnsmasq() -> Result<(), Problem> {
+fn require_dnsmasq() -> Result<(), Problem> {
     let prerequisite = first_missing_program(&[("dnsmasq", "dnsmasq-base")]);
     prerequisite.map_or(Ok(()), |prerequisite| {
         Err(missing(format!("a virtual machine gets its address by DHCP, but {prerequisite}")))
@@ -55,7 +55,7 @@ fn need_dnsmasq() -> Result<(), Problem> {
 
 /// Fails if this machine would be served, and the host cannot do that.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
-    served(definition).next().map_or(Ok(()), |_| need_dnsmasq())
+    served(definition).next().map_or(Ok(()), |_| require_dnsmasq())
 }
 
 /// Serves exactly the machines that `running` returns. dnsmasq outlives the service, as they do.
@@ -122,7 +122,7 @@ fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
     if hosts.is_empty() {
         return records::remove(folder).failed_to("remove the settings of DHCP");
     }
-    need_dnsmasq()?;
+    require_dnsmasq()?;
     fs::create_dir_all(folder).failed_to("make a folder for DHCP")?;
     records::provide(&file, text.as_bytes())?;
     let mut command = program::command("dnsmasq");

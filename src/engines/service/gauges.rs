@@ -47,7 +47,7 @@ impl Service {
     pub(super) fn gauges_of(&self, vps: VpsId, run: &LiveRun) -> Gauges {
         let last = held(&self.readings.0).get(&vps).filter(|last| last.run == run.id).map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
-        let ended = self.need_lease(vps).err().map(|_| Connection::LeaseEnded);
+        let ended = self.require_lease(vps).err().map(|_| Connection::LeaseEnded);
         Gauges { connection: ended.or(gauges.connection), snapshot: self.troubles.of(vps), ..gauges }
     }
 

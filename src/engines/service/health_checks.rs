@@ -65,7 +65,7 @@ impl Service {
             match (run.engine, probe) {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
                 // No question passes the port of a machine that the kernel has unplugged.
-                (EngineKind::Qemu, _) if self.need_lease(vps).is_err() => {}
+                (EngineKind::Qemu, _) if self.require_lease(vps).is_err() => {}
                 (_, HealthProbe::Sip { card: Some(card), port }) if card.bridge.is_some() => {
                     cards.insert(number, card.clone());
                     let target = self.target_or_ask_later((vps, run), (card, port), slot);

@@ -171,7 +171,7 @@ impl Service {
         for (vps, _) in paused.filter(|(vps, _)| self.fences.pool_of(*vps).as_deref() == Some(pool)) {
             let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
             let Some(guest) = guest(&self.places.of(vps)) else { continue };
-            match self.need_lease(vps).and_then(|()| self.resume(guest.as_ref(), pool)) {
+            match self.require_lease(vps).and_then(|()| self.resume(guest.as_ref(), pool)) {
                 Ok(()) => tracing::info!(%vps, "continued a machine whose pool has room again"),
                 Err(problem) if problem.code == ProblemCode::NoSpace => {}
                 Err(problem) => tracing::warn!(%vps, "cannot continue a paused machine: {problem}"),

@@ -77,7 +77,7 @@ impl Service {
     }
 
     /// Fails if the end of a running server's lease keeps it off the network.
-    pub(super) fn need_lease(&self, vps: VpsId) -> Result<(), Problem> {
+    pub(super) fn require_lease(&self, vps: VpsId) -> Result<(), Problem> {
         self.leases
             .allow_start(vps)
             .or_else(|ended| self.deadlines.is_kept_by_gateway(vps).then_some(()).ok_or(ended))

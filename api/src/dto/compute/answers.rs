@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn phones_need_evidence_and_troubles_count_as_shares() {
+    fn phones_require_evidence_and_troubles_count_as_shares() {
         let all = |servers, phones| Health { servers, answering: servers, phones, ..Health::default() };
         let large = Health {
             answering: 995,

@@ -20,7 +20,7 @@ fn outlook(host: HostReadiness) -> HostOutlook {
         name: host.name,
         keeps_majority: host.keeps_majority,
         fail_over: host.fail_over.len(),
-        need_a_person: host.need_a_person.len(),
+        require_person: host.require_person.len(),
         no_copy: host.no_copy.len(),
         switched_off: host.switched_off.len(),
         loss_seconds: host.loss_seconds,

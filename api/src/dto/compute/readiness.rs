@@ -130,7 +130,7 @@ impl ComputeView<'_> {
             name: self.host_name(host.host),
             keeps_majority: host.keeps_majority,
             fail_over: those(SurvivalFate::FailsOver),
-            need_a_person: those(SurvivalFate::NeedsPerson),
+            require_person: those(SurvivalFate::NeedsPerson),
             no_copy: those(SurvivalFate::NoCopy),
             switched_off: those(SurvivalFate::SwitchedOff),
             loss_seconds: servers.iter().filter_map(|own| own.loss_seconds).max(),

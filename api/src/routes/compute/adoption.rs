@@ -19,7 +19,7 @@ use warp::reply::Response;
 
 use super::archives::{card_for, dropped};
 use super::entering::api_error;
-use super::{is_name, named_or_local_host, need_all_partitions, start_task};
+use super::{is_name, named_or_local_host, require_all_partitions, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
 use crate::error::ApiError;
@@ -42,7 +42,7 @@ const ADOPTED: &str = "adopted";
 
 async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostAdoption { path, host, name } = call.json().await?;
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     let (app, write) = (call.app.clone(), call.write()?);
     let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
@@ -83,7 +83,7 @@ fn is_at(pool: &Pool, path: &str) -> bool {
 /// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
 /// image or for a source are left out.
 async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     call.catch_up_with_log().await;
     let (app, pool) = (call.app.clone(), call.path_value("name").to_owned());
     let place = PoolRef { host: named_or_local_host(&app, host)?, pool };

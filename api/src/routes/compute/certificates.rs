@@ -13,7 +13,7 @@ use projections::decide::{
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_vps, need_all_partitions, paginate};
+use super::{find_vps, require_all_partitions, paginate};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page;
 use crate::error::ApiError;
@@ -139,7 +139,7 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     let PutAcme { directory, email, directory_ca, dns_hook, eab_key_id, eab_hmac_key } = call.json().await?;
     let binding = match [eab_key_id, eab_hmac_key].map(|own| own.filter(|text| !text.trim().is_empty())) {
         [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,

@@ -13,7 +13,7 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_by_prefix, is_settled, need_all_partitions, paginate, requested_page};
+use super::{find_by_prefix, is_settled, require_all_partitions, paginate, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -98,7 +98,7 @@ fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
 }
 
 async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     call.catch_up_with_log().await;
     let typed = call.path_value("partition");
     let found = find_customer(&call.app.ports.reads.views(), typed);

@@ -81,7 +81,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_field("to", advice));
     }
     if force {
-        call.rights()?.need(Privilege::VpsTakeoverForce)?;
+        call.rights()?.require(Privilege::VpsTakeoverForce)?;
     }
     let is_chosen = |vps: &Vps| vps.place.host == host;
     start_for_each(call, is_chosen, |shown, vps| {

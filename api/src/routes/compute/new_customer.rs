@@ -285,7 +285,7 @@ fn note_missing_job(missing: Option<NoCopiesReason>, is_backup: bool, rights: &R
 
 /// Why the leader has left out something that needs this privilege.
 fn why_left_out(rights: &Rights, privilege: Privilege) -> String {
-    match rights.need(privilege) {
+    match rights.require(privilege) {
         Ok(()) => "it could not be set up with the customer; ask for it by itself".to_owned(),
         Err(refused) => ApiError::from(refused).detail().to_owned(),
     }

@@ -14,7 +14,7 @@ use warp::reply::Response;
 use super::each_server::{EachServer, Next};
 use super::options::parse_copy_every;
 use super::phones::{Seen, answering_hosts};
-use super::{need_all_partitions, parse_choice};
+use super::{require_all_partitions, parse_choice};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, sees};
 use crate::error::ApiError;
@@ -85,7 +85,7 @@ async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     let change = parse_change(call.json().await?)?;
     call.catch_up_with_log().await;
     let reads = call.app.ports.reads.clone();

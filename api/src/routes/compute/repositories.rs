@@ -14,7 +14,7 @@ use warp::reply::Response;
 
 use super::backups::{first_pool, last_kept};
 use super::entering::api_error;
-use super::{find_host, need_all_partitions, start_task};
+use super::{find_host, require_all_partitions, start_task};
 use crate::app::App;
 use crate::auth;
 use crate::error::{ApiError, Code};
@@ -49,10 +49,10 @@ pub(super) struct NewRepository {
 async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError> {
     call.confirm_caller().await?;
     let rights = call.rights()?;
-    rights.need(Privilege::StorageEdit)?;
-    need_all_partitions(rights)?;
+    rights.require(Privilege::StorageEdit)?;
+    require_all_partitions(rights)?;
     if keeps_state {
-        rights.need(Privilege::HostMembers)?;
+        rights.require(Privilege::HostMembers)?;
     }
     Ok(())
 }
@@ -61,7 +61,7 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     let NewRepository { location, password, variables, keeps_state, never_deletes } = new;
     call.hide_body()?;
     check_rights(&mut call, keeps_state == Some(true)).await?;
-    let keeps_state = keeps_state.unwrap_or(call.rights()?.need(Privilege::HostMembers).is_ok());
+    let keeps_state = keeps_state.unwrap_or(call.rights()?.require(Privilege::HostMembers).is_ok());
     check_repository_location(&location)?;
     let (app, write) = (call.app.clone(), call.write()?);
     app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
@@ -153,7 +153,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn check(call: Call) -> Result<Response, ApiError> {
-    need_all_partitions(call.rights()?)?;
+    require_all_partitions(call.rights()?)?;
     let command =
         ComputeCommand::Remote(RemoteCommand::CheckRepository(call.path_value("dataset").to_owned()));
     let (app, write) = (call.app.clone(), call.write()?);

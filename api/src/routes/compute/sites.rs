@@ -17,7 +17,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::entering::api_error;
-use super::{LONGEST_NAME, is_name, named_or_local_host, need_all_partitions, requested_page};
+use super::{LONGEST_NAME, is_name, named_or_local_host, require_all_partitions, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -102,9 +102,9 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     call.confirm_caller().await?;
     call.catch_up_with_log().await;
     let rights = call.rights()?;
-    rights.need(Privilege::HostMembers)?;
-    rights.need(Privilege::ReplicationEdit)?;
-    need_all_partitions(rights)?;
+    rights.require(Privilege::HostMembers)?;
+    rights.require(Privilege::ReplicationEdit)?;
+    require_all_partitions(rights)?;
     if !is_name(name) {
         let advice =
             format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");

@@ -35,7 +35,7 @@ struct Query {
 }
 
 async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
-    super::need_all_partitions(call.rights()?)?;
+    super::require_all_partitions(call.rights()?)?;
     let PutUsageTimeZone { time_zone } = call.json().await?;
     call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone)).await
 }

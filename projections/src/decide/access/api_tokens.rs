@@ -16,7 +16,7 @@ const MAX_NETWORKS: usize = 64;
 impl Rules<'_> {
     pub(super) fn create_token(&self, mut created: ApiTokenCreated) -> Decided {
         let user = self.own_or_managed(created.user.id, Privilege::TokenAdmin)?;
-        self.rights.need_a_person()?;
+        self.rights.require_person()?;
         allow(!self.rights.lacks_second_factor, "your role needs a second factor; set it up first")?;
         check_text("name", &created.name)?;
         if created.name.is_empty() {
@@ -61,7 +61,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn note_uses(&self, ApiTokensUsed { mut uses }: ApiTokensUsed) -> Decided {
-        self.need_a_host()?;
+        self.require_host_caller()?;
         uses.truncate(ApiTokensUsed::MAX_USES);
         // A time in the future would hide later uses.
         uses.iter_mut().for_each(|used| used.at = used.at.min(self.now));

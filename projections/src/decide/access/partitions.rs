@@ -14,7 +14,7 @@ const MAX_NAMED: usize = 256;
 
 impl Rules<'_> {
     pub(super) fn create_partition(&self, partition: String) -> Decided {
-        self.rights.need(Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::PartitionEdit)?;
         check_name(&partition)?;
         if self.accounts.has_partition(&partition) {
             return Err(Refused::Exists("customer", partition));
@@ -26,7 +26,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_partition(&self, partition: String) -> Decided {
-        self.rights.need(Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::PartitionEdit)?;
         if partition == SYSTEM {
             return Err(Refused::BuiltIn(partition));
         }

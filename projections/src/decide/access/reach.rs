@@ -51,7 +51,7 @@ impl Accounts {
             CredentialKind::Session | CredentialKind::LocalToken => Ok(Rights::all()),
             CredentialKind::UserSession => {
                 let user = sessions.user_of(id).and_then(active).ok_or(Rejection::SessionEnded)?;
-                self.need_unsuspended(user)?;
+                self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, None))
             }
             CredentialKind::ApiToken => {
@@ -61,7 +61,7 @@ impl Accounts {
                         && (networks.is_empty() || networks.iter().any(|network| network.contains(&address)))
                 });
                 let user = token.and_then(|token| active(token.user)).ok_or(Refused::TokenEnded)?;
-                self.need_unsuspended(user)?;
+                self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, token))
             }
         }
@@ -153,32 +153,32 @@ impl Rights {
 
     /// Whether the caller can use a privilege.
     pub fn has(&self, privilege: Privilege) -> bool {
-        self.need(privilege).is_ok()
+        self.require(privilege).is_ok()
     }
 
     /// Refuses a caller who cannot use a privilege.
-    pub fn need(&self, privilege: Privilege) -> Result<(), Refused> {
+    pub fn require(&self, privilege: Privilege) -> Result<(), Refused> {
         if is_of_system(privilege) && !self.reaches(SYSTEM) {
             return Err(Refused::OutsideSystem);
         }
-        self.need_in_own(privilege)
+        self.require_in_own(privilege)
     }
 
     /// Refuses a caller who cannot use a privilege for the systems of one partition.
-    pub fn need_in(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
+    pub fn require_in(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.reaches(partition) {
             return Err(Refused::NotFound("customer", partition.to_owned()));
         }
-        self.need_in_own(privilege)
+        self.require_in_own(privilege)
     }
 
     /// The same for all of the caller's partitions, whichever they are.
-    pub fn need_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
+    pub fn require_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
         if self.privileges.contains(&privilege) {
             return Ok(());
         }
         if !only_reads(privilege) {
-            self.need_to_write()?;
+            self.require_write_access()?;
         }
         Err(Refused::Forbidden(format!(
             "your role lacks the privilege {}; ask an administrator",
@@ -187,12 +187,12 @@ impl Rights {
     }
 
     /// Refuses a read-only token.
-    pub fn need_to_write(&self) -> Result<(), Refused> {
+    pub fn require_write_access(&self) -> Result<(), Refused> {
         allow(!self.is_read_only, "this API token is read-only; use another one")
     }
 
     /// Refuses every token: a stolen one must not make credentials that outlive it.
-    pub fn need_a_person(&self) -> Result<(), Refused> {
+    pub fn require_person(&self) -> Result<(), Refused> {
         let advice = "an API token cannot create tokens or change passwords and second factors; \
                       use the console, or the command line on a host";
         allow(self.token.is_none(), advice)
@@ -218,28 +218,28 @@ impl Rights {
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
     /// lacks: a new password or token would hand it over.
-    pub fn need_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
-        self.need(privilege)?;
-        self.need_partitions(&user.profile.partitions)?;
-        accounts.role(&user.profile.role).map_or(Ok(()), |role| self.need_privileges_of(role))
+    pub fn require_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
+        self.require(privilege)?;
+        self.require_partitions(&user.profile.partitions)?;
+        accounts.role(&user.profile.role).map_or(Ok(()), |role| self.require_privileges_of(role))
     }
 
     /// Whether the caller may see and end a session of this user. `None`: a one-time password
     /// opened it, so it has every right.
     pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
         match user.and_then(|id| accounts.user(id)) {
-            Some(user) => self.is_wholly(user) || self.need_over(accounts, user, Privilege::UserEdit).is_ok(),
+            Some(user) => self.is_wholly(user) || self.require_over(accounts, user, Privilege::UserEdit).is_ok(),
             None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),
         }
     }
 
-    pub(super) fn need_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
+    pub(super) fn require_partitions(&self, partitions: &[String]) -> Result<(), Refused> {
         allow(self.covers(partitions), "this concerns customers that are not yours; ask an administrator")
     }
 
     /// Refuses a caller who needs a second factor to give access under a role that needs none: the
     /// caller could use that access.
-    pub(super) fn need_as_strict(&self, role: &Role) -> Result<(), Refused> {
+    pub(super) fn require_as_strict(&self, role: &Role) -> Result<(), Refused> {
         let advice = format!(
             "your role needs a second factor, so you can give access only under roles that do, and {} does \
              not; ask an administrator",
@@ -248,7 +248,7 @@ impl Rights {
         allow(role.needs_second_factor || !self.needs_second_factor, &advice)
     }
 
-    pub(super) fn need_privileges_of(&self, role: &Role) -> Result<(), Refused> {
+    pub(super) fn require_privileges_of(&self, role: &Role) -> Result<(), Refused> {
         privileges_of(role).find(|privilege| !self.privileges.contains(privilege)).map_or(Ok(()), |lacking| {
             let (role, lacking) = (&role.name, lacking.name());
             Err(Refused::Forbidden(format!(

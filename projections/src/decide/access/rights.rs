@@ -57,33 +57,33 @@ pub(in crate::decide) fn check(
 fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
     if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls(..)))
     {
-        rights.need_to_write()?;
+        rights.require_write_access()?;
     }
     match body {
         CommandBody::UnblockAddress { allow_seconds: Some(_), .. } => {
-            rights.need(Privilege::SipBlock).and(rights.need(Privilege::SipLists))
+            rights.require(Privilege::SipBlock).and(rights.require(Privilege::SipLists))
         }
         CommandBody::BlockAddress { .. }
         | CommandBody::BlockAddresses { .. }
         | CommandBody::UnblockAddress { .. }
-        | CommandBody::UnblockAddresses { .. } => rights.need(Privilege::SipBlock),
+        | CommandBody::UnblockAddresses { .. } => rights.require(Privilege::SipBlock),
         CommandBody::ListNetworks { .. }
         | CommandBody::DelistNetworks { .. }
-        | CommandBody::RemoveKnownSource(_) => rights.need(Privilege::SipLists),
+        | CommandBody::RemoveKnownSource(_) => rights.require(Privilege::SipLists),
         CommandBody::ChangeSettings { .. }
         | CommandBody::ChooseGeoDatabase(_)
         | CommandBody::NameEndpoint(_)
         | CommandBody::UnnameEndpoint(_)
         | CommandBody::SealUrl(_)
-        | CommandBody::Feed(_) => rights.need(Privilege::SettingsEdit),
-        CommandBody::TransferLeadership { .. } => rights.need(Privilege::HostOperate),
-        CommandBody::SetHostMode(_) => rights.need(Privilege::HostEdit),
+        | CommandBody::Feed(_) => rights.require(Privilege::SettingsEdit),
+        CommandBody::TransferLeadership { .. } => rights.require(Privilege::HostOperate),
+        CommandBody::SetHostMode(_) => rights.require(Privilege::HostEdit),
         CommandBody::RemoveHost { .. }
         | CommandBody::License(_)
         | CommandBody::IssueJoinToken { .. }
         | CommandBody::RevokeJoinToken { .. }
         | CommandBody::AddAuthority { .. }
-        | CommandBody::RetireAuthority { .. } => rights.need(Privilege::HostMembers),
+        | CommandBody::RetireAuthority { .. } => rights.require(Privilege::HostMembers),
         CommandBody::EndSessions(ended) => {
             let mut open = ended.sessions.iter().filter(|id| !model.sessions.has_ended(**id));
             let is_allowed =

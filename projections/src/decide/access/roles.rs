@@ -82,7 +82,7 @@ pub(super) const fn is_of_system(privilege: Privilege) -> bool {
 
 impl Rules<'_> {
     pub(super) fn define_role(&self, RoleDefined { mut role, before }: RoleDefined) -> Decided {
-        self.rights.need(RoleEdit)?;
+        self.rights.require(RoleEdit)?;
         check_name(&role.name)?;
         let before = before.map(|_| self.custom_role(&role.name).cloned()).transpose()?;
         match &before {
@@ -103,12 +103,12 @@ impl Rules<'_> {
         }
         role.privileges.sort();
         role.privileges.dedup();
-        self.rights.need_privileges_of(&role)?;
-        self.rights.need_as_strict(&role)?;
+        self.rights.require_privileges_of(&role)?;
+        self.rights.require_as_strict(&role)?;
         // A new role has no users yet.
         if before.is_some() {
             for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
-                self.rights.need_partitions(&holder.profile.partitions)?;
+                self.rights.require_partitions(&holder.profile.partitions)?;
             }
         }
         Ok(if before.as_ref() == Some(&role) {
@@ -119,7 +119,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_role(&self, name: &str) -> Decided {
-        self.rights.need(RoleEdit)?;
+        self.rights.require(RoleEdit)?;
         let role = self.custom_role(name)?.clone();
         if self.accounts.users().any(|user| user.profile.role == name) {
             return Err(Refused::InUse(role.name, "users"));
@@ -134,8 +134,8 @@ impl Rules<'_> {
         }
         let role = self.accounts.role(name).filter(|role| self.rights.sees_role(role));
         let role = role.ok_or_else(|| Refused::NotFound("role", name.to_owned()))?;
-        self.rights.need_partitions(std::slice::from_ref(&role.partition))?;
-        self.rights.need_privileges_of(role)?;
+        self.rights.require_partitions(std::slice::from_ref(&role.partition))?;
+        self.rights.require_privileges_of(role)?;
         Ok(role)
     }
 }

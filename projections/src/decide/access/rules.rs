@@ -67,14 +67,14 @@ impl Accounts {
             AccountEvent::ApiTokenCreated(created) => rules.create_token(created),
             AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
             AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
-            AccountEvent::SessionsUsed(used) => rules.need_a_host().map(|()| sessions.note_uses(used, now)),
+            AccountEvent::SessionsUsed(used) => rules.require_host_caller().map(|()| sessions.note_uses(used, now)),
             AccountEvent::PartitionSuspended(_) | AccountEvent::PartitionResumed(_) => {
                 Err(Refused::Forbidden("that is a command about servers, too".to_owned()))
             }
             AccountEvent::CallerIdentified(_) => {
                 Err(Refused::Forbidden("only the leader names callers".to_owned()))
             }
-            AccountEvent::RequestNoted(noted) => rules.need_a_host().map(|()| vec![noted.into()]),
+            AccountEvent::RequestNoted(noted) => rules.require_host_caller().map(|()| vec![noted.into()]),
             AccountEvent::AuditRetentionSet(set) => rules.keep_audit_for(set.days),
             AccountEvent::OldEventsExpire(_) => rules.let_old_events_expire(),
         }?)
@@ -91,14 +91,14 @@ impl Rules<'_> {
     /// A user that the caller may act on with a privilege.
     pub(super) fn managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
         let user = self.user(id)?;
-        self.rights.need_over(self.accounts, user, privilege).map(|()| user)
+        self.rights.require_over(self.accounts, user, privilege).map(|()| user)
     }
 
     pub(super) fn own_or_managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
         if self.rights.is_wholly(self.user(id)?) { self.user(id) } else { self.managed(id, privilege) }
     }
 
-    pub(super) fn need_a_host(&self) -> Result<(), Refused> {
+    pub(super) fn require_host_caller(&self) -> Result<(), Refused> {
         allow(self.by.credential.is_none(), "only a host reports that")
     }
 
@@ -112,13 +112,13 @@ impl Rules<'_> {
     }
 
     fn let_old_events_expire(&self) -> Decided {
-        self.rights.need(Privilege::AuditEdit)?;
+        self.rights.require(Privilege::AuditEdit)?;
         let order = OldEventsExpire { by: self.by.actor.clone() };
         Ok(Vec::from_iter((!self.accounts.do_old_events_expire()).then(|| order.into())))
     }
 
     fn keep_audit_for(&self, days: Option<u32>) -> Decided {
-        self.rights.need(Privilege::AuditEdit)?;
+        self.rights.require(Privilege::AuditEdit)?;
         if let Some(days) = days.filter(|days| *days < FEWEST_AUDIT_DAYS) {
             let advice = format!("is too short; keep audit records for {FEWEST_AUDIT_DAYS} days at least");
             return Err(Refused::invalid("days", &days.to_string(), advice));

@@ -27,20 +27,20 @@ pub const fn totp_step(now: Timestamp) -> u64 {
 
 impl Rules<'_> {
     pub(super) fn sign_in(&self, signed: UserSignedIn) -> Decided {
-        self.need_a_host()?;
+        self.require_host_caller()?;
         let has_password = |user: &User| user.password.as_ref().is_some_and(|own| own.key == signed.password);
         let user = self.accounts.user(signed.user.id).filter(|user| user.is_active() && has_password(user));
         let user = user.ok_or(Refused::WrongPassword)?;
-        self.accounts.need_unsuspended(user)?;
+        self.accounts.require_unsuspended(user)?;
         self.check_factor(user, signed.factor)?;
         Ok(vec![UserSignedIn { user: user.person(), ..signed }.into()])
     }
 
     pub(super) fn issue_link(&self, issued: PasswordLinkIssued) -> Decided {
         let user = self.managed(issued.user.id, Privilege::UserEdit)?;
-        self.rights.need_a_person()?;
+        self.rights.require_person()?;
         allow(self.rights.user != Some(user.id), "change your own password under Account")?;
-        self.accounts.role(&user.profile.role).map_or(Ok(()), |role| self.rights.need_as_strict(role))?;
+        self.accounts.role(&user.profile.role).map_or(Ok(()), |role| self.rights.require_as_strict(role))?;
         if !user.is_active() {
             return Err(Refused::Suspended(user.profile.email.clone()));
         }
@@ -52,7 +52,7 @@ impl Rules<'_> {
             None => self.own(set.user.id)?,
             Some(hash) => {
                 let user = self.accounts.user_by_link(hash, self.now).ok_or(Refused::LinkVoid)?;
-                self.accounts.need_unsuspended(user)?;
+                self.accounts.require_unsuspended(user)?;
                 self.check_factor(user, set.factor)?;
                 user
             }
@@ -73,19 +73,19 @@ impl Rules<'_> {
 
     pub(super) fn remove_factor(&self, id: UserId) -> Decided {
         let user = self.own_or_managed(id, Privilege::UserEdit)?;
-        self.rights.need_a_person()?;
+        self.rights.require_person()?;
         Ok(user.totp.iter().map(|_| TotpRemoved { user: user.person() }.into()).collect())
     }
 
     pub(super) fn count_wrong_code(&self, id: UserId) -> Decided {
-        self.need_a_host()?;
+        self.require_host_caller()?;
         let user = self.user(id)?;
         let counting = user.totp.iter().filter(|totp| !totp.is_locked());
         Ok(counting.map(|_| TotpFailed { user: user.person() }.into()).collect())
     }
 
     fn own(&self, id: UserId) -> Result<&User, Refused> {
-        self.rights.need_a_person()?;
+        self.rights.require_person()?;
         allow(self.rights.user == Some(id), "only the user can do that")?;
         self.user(id)
     }

@@ -29,7 +29,7 @@ impl Accounts {
     }
 
     /// Refuses a customer's user, all of whose partitions are suspended.
-    pub fn need_unsuspended(&self, user: &User) -> Result<(), Refused> {
+    pub fn require_unsuspended(&self, user: &User) -> Result<(), Refused> {
         let own = customer_partitions(&user.profile.partitions);
         match own.first().filter(|_| own.iter().all(|name| self.suspended.contains_key(name))) {
             Some(partition) => Err(Refused::PartitionSuspended(partition.clone())),

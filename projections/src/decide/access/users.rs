@@ -18,7 +18,7 @@ const ROLES_SHOWN: usize = 12;
 
 impl Rules<'_> {
     pub(super) fn create_user(&self, mut created: UserCreated) -> Decided {
-        self.rights.need(Privilege::UserEdit)?;
+        self.rights.require(Privilege::UserEdit)?;
         self.check_profile(created.user, &mut created.profile)?;
         if self.accounts.user(created.user).is_some() {
             return Err(Refused::Exists("user", created.profile.email));
@@ -109,10 +109,10 @@ impl Rules<'_> {
                 format!("applies only to the customer {}", role.partition),
             ));
         }
-        self.rights.need_privileges_of(role)?;
+        self.rights.require_privileges_of(role)?;
         if user.is_none_or(|user| user.profile.role != name || user.profile.partitions != *partitions) {
-            self.rights.need_as_strict(role)?;
+            self.rights.require_as_strict(role)?;
         }
-        self.rights.need_partitions(partitions)
+        self.rights.require_partitions(partitions)
     }
 }

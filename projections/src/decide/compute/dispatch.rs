@@ -53,18 +53,18 @@ fn dispatch_probed(rules: &Rules<'_>, Probed { claim, answers }: Probed) -> Deci
     let keeps_settings = keeps_settings(&asked);
     let rules = Rules { rights: rules.rights.clone(), keeps_settings, probed: &answers, ..*rules };
     let events = dispatch(&rules, asked)?;
-    events.iter().try_for_each(|event| rules.need_probes_for(event))?;
+    events.iter().try_for_each(|event| rules.require_probes_for(event))?;
     Ok(events)
 }
 
-fn need_host(rules: &Rules<'_>) -> Result<(), Refused> {
+fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
     allow(rules.command.by.credential.is_none(), "only a host reports that")
 }
 
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each command")]
 fn dispatch(rules: &Rules<'_>, asked: ComputeCommand) -> Decided {
     match asked {
-        ComputeCommand::Report(report) => need_host(rules).map(|()| rules.report(report)),
+        ComputeCommand::Report(report) => require_host(rules).map(|()| rules.report(report)),
         ComputeCommand::Partition(partition, asked) => rules.decide_for_partition(partition, asked),
         ComputeCommand::OfferNetwork(NetworkOffer(name, offer)) => rules.set_network_offer(&name, offer),
         ComputeCommand::Remote(asked) => dispatch_remote(rules, asked),
@@ -188,7 +188,7 @@ fn dispatch_remote(rules: &Rules<'_>, asked: RemoteCommand) -> Decided {
 }
 
 fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
-    need_host(rules)?;
+    require_host(rules)?;
     match report {
         RemoteReport::Found(dataset, found) => rules.record_found_backups(&dataset, found),
         RemoteReport::Missing(dataset, missing) => rules.record_missing_backups(&dataset, &missing),

@@ -69,7 +69,7 @@ impl<'a> Rules<'a> {
     pub(super) fn vps(&self, id: VpsId, privilege: Privilege) -> Result<&'a Vps, Refused> {
         let vps = self.compute.vps(id).filter(|vps| self.rights.reaches(&vps.profile.partition));
         let vps = vps.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-        self.rights.need(privilege)?;
+        self.rights.require(privilege)?;
         Ok(vps)
     }
 
@@ -94,7 +94,7 @@ impl<'a> Rules<'a> {
 
     /// Refuses additions once the licence has expired. Existing servers keep running, and are still
     /// replicated and taken over.
-    pub(super) fn need_license(&self) -> Result<(), Refused> {
+    pub(super) fn require_license(&self) -> Result<(), Refused> {
         let license = self.model.license.current();
         if license.is_some_and(|license| license.state(self.now.log) == LicenseState::Expired) {
             let detail =
@@ -126,7 +126,7 @@ impl<'a> Rules<'a> {
         if MAX_OPEN_JOBS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_JOBS));
         }
-        self.need_share_of_tasks(subject.as_ref())?;
+        self.require_share_of_tasks(subject.as_ref())?;
         let charged = self.job_charged_event(&work);
         let started = self.job_started_event(subject, at, work);
         let planned = self.job_planned_event(&started);

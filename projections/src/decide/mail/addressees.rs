@@ -46,7 +46,7 @@ fn concerns_customer(
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
     let is_customer = !customer_partitions(&user.profile.partitions).is_empty();
-    rights.need_in_own(Privilege::VpsRead).is_ok()
+    rights.require_in_own(Privilege::VpsRead).is_ok()
         && (is_customer || (rights.reaches_all() && rights.has(Privilege::HostRead)))
 }
 
@@ -139,7 +139,7 @@ impl Mail {
         for user in users {
             let may_know = |partition: &&String| {
                 concerns(partition)
-                    && accounts.rights_of(user, None).need_in(partition, Privilege::VpsRead).is_ok()
+                    && accounts.rights_of(user, None).require_in(partition, Privilege::VpsRead).is_ok()
             };
             for partition in customer_partitions(&user.profile.partitions).iter().filter(may_know) {
                 by_partition.entry(partition).or_default().insert(&user.profile.email);

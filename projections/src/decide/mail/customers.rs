@@ -119,7 +119,7 @@ impl Mail {
         let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
         let own = self.subscriptions.0.get(partition).filter(|_| has_room && self.is_notifying())?;
         let may_know = |user: &&User| {
-            user.is_active() && accounts.rights_of(user, None).need_in(partition, Privilege::SipRead).is_ok()
+            user.is_active() && accounts.rights_of(user, None).require_in(partition, Privilege::SipRead).is_ok()
         };
         let chosen = own.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
         let today = own.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();

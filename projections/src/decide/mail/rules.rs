@@ -29,38 +29,38 @@ pub(in crate::decide) fn decide(
     let credential = command.by.credential.as_ref();
     let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
     let (rights, mail) = (rights.transpose()?.unwrap_or_else(Rights::all), &model.mail);
-    let need_a_host = || allow(credential.is_none(), "only a host reports that");
+    let require_host_caller = || allow(credential.is_none(), "only a host reports that");
     let own = |attempt: Attempt| {
-        need_a_host()
+        require_host_caller()
             .and(allow(attempt.host == command.origin.host, "a host reports only its own attempts"))?;
         Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
     };
     let decided: Option<Event> = match wanted {
         MailEvent::ServerSet(MailServerSet { after, before: _ }) => {
-            rights.need(Privilege::MailEdit)?;
+            rights.require(Privilege::MailEdit)?;
             let before = mail.server.clone();
             let after =
                 after.map(|server| checked_server(server, before.as_ref(), &command.by)).transpose()?;
             (after != before).then(|| MailServerSet { after, before }.into())
         }
         MailEvent::NotificationsSet(NotificationsSet { after, before: _ }) => {
-            rights.need(Privilege::SettingsEdit)?;
+            rights.require(Privilege::SettingsEdit)?;
             let (after, before) = (checked_notifications(after)?, mail.notifications.clone());
             // Links that set passwords lead to this URL, so changing it needs the same privilege as
             // changing the mail server.
             if after.console_url != before.console_url {
-                rights.need(Privilege::MailEdit)?;
+                rights.require(Privilege::MailEdit)?;
             }
             (after != before).then(|| NotificationsSet { after, before }.into())
         }
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
-        MailEvent::Tested(tested) => need_a_host().map(|()| mail.is_news(&tested).then(|| tested.into()))?,
-        MailEvent::TestRefused(refused) => need_a_host().map(|()| mail.refusal_news(refused))?,
-        MailEvent::WebhookTested(tested) => need_a_host().map(|()| mail.webhook_news(tested))?,
+        MailEvent::Tested(tested) => require_host_caller().map(|()| mail.is_news(&tested).then(|| tested.into()))?,
+        MailEvent::TestRefused(refused) => require_host_caller().map(|()| mail.refusal_news(refused))?,
+        MailEvent::WebhookTested(tested) => require_host_caller().map(|()| mail.webhook_news(tested))?,
         MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {
-            need_a_host()?;
+            require_host_caller()?;
             queued.topics.into_iter().next().and_then(|topic| queue_if_due(model, topic, now.clock))
         }
         // A host repeats claims and results until they are confirmed, so a late one is ignored, not
@@ -77,23 +77,23 @@ pub(in crate::decide) fn decide(
             .filter(|message| message.attempt() == Some(deferred.attempt))
             .map(|_| deferred.into()),
         MailEvent::AlertsRaised(raised) => {
-            need_a_host()?;
+            require_host_caller()?;
             return Ok(alerts::raise(model, command.origin.host, raised.alerts, now.log));
         }
         MailEvent::AlertsEnded(ended) => {
-            need_a_host()?;
+            require_host_caller()?;
             return Ok(alerts::end(model, command.origin.host, &ended.alerts, now.log));
         }
         MailEvent::AlertDismissed(dismissed) => {
-            rights.need(Privilege::HostOperate)?;
+            rights.require(Privilege::HostOperate)?;
             return Ok(alerts::dismiss(model, command.origin.host, dismissed, now.log)?);
         }
         MailEvent::AlertSilenced(silenced) => {
-            rights.need(Privilege::HostOperate)?;
+            rights.require(Privilege::HostOperate)?;
             alerts::silence(model, silenced, now.log)?
         }
         MailEvent::Retried(_) => {
-            rights.need(Privilege::SettingsEdit)?;
+            rights.require(Privilege::SettingsEdit)?;
             let queues = Channel::ALL.map(|channel| mail.outbox.queue(channel));
             let count: usize = queues.iter().map(|queue| queue.waiting().len() + queue.failed().len()).sum();
             (0 < count).then(|| MessagesRetried { count: count as u64 }.into())
@@ -118,11 +118,11 @@ fn choose_notifications(
 ) -> Result<Option<Event>, Refused> {
     let user = visible_user(model, rights, user.id)?;
     if !rights.is_wholly(user) {
-        rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+        rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
     }
     let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
     if wants_any(choice) {
-        let may_know = model.accounts.rights_of(user, None).need_in_own(Privilege::SipRead).is_ok();
+        let may_know = model.accounts.rights_of(user, None).require_in_own(Privilege::SipRead).is_ok();
         allow(may_know, "mails about attacks need the privilege sip.read")?;
         check_room(model, user)?;
     }
@@ -137,7 +137,7 @@ fn choose_alerts(
 ) -> Result<Option<Event>, Refused> {
     let (user, is_wanted) = (visible_user(model, rights, chosen.user.id)?, chosen.is_wanted);
     if !rights.is_wholly(user) {
-        rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+        rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
     }
     let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
     allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
@@ -169,7 +169,7 @@ fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
 
 fn request_login_mail(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
     let user = visible_user(model, rights, ordered.user.id)?;
-    rights.need_over(&model.accounts, user, Privilege::UserEdit)?;
+    rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
     if model.mail.server.is_none() {
         return Err(Refused::NoMailServer);
     }

@@ -191,11 +191,11 @@ impl Switch<'_> {
         let waves = facts.units.stop_order(&facts.sip_processes()).waves;
         let guard = Guard::start(old, facts, self.vps, &waves).map_err(|error| error.to_string())?;
         let stopped = guard.await_stop(&is_interrupted);
-        need_no_signal()?;
+        require_no_signal()?;
         stopped.map_err(|why| format!("{}: {why}", self.old()))?;
         say(&format!("stopped the services of {}", self.old()));
         let brought = self.bring_changes(facts.sip.map(|sip| sip.port()));
-        need_no_signal()?;
+        require_no_signal()?;
         brought.map(|()| guard).map_err(|failure| in_words(&failure))
     }
 
@@ -267,7 +267,7 @@ impl Switch<'_> {
             let state = self.source.old.look().filter(|state| !state.has_guard);
             if state.is_some_and(|state| port.is_none_or(|port| state.listens_on(port))) {
                 // Ctrl-C also ends ssh, and that may have been noticed first.
-                let why = need_no_signal().err().unwrap_or_else(|| why.to_owned());
+                let why = require_no_signal().err().unwrap_or_else(|| why.to_owned());
                 return anyhow!(
                     "{why}. The services of {old} are started again, and {} is stopped",
                     self.name()
@@ -291,7 +291,7 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
         let finding = place::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
         if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
         {
-            need_no_signal()?;
+            require_no_signal()?;
         }
         match trial.see(finding, began.elapsed()) {
             Some(Ok(())) if !is_interrupted() => return Ok(()),
@@ -347,7 +347,7 @@ fn is_interrupted() -> bool {
     IS_INTERRUPTED.load(Ordering::Relaxed)
 }
 
-fn need_no_signal() -> Result<(), String> {
+fn require_no_signal() -> Result<(), String> {
     if is_interrupted() { Err("the switch was interrupted".to_owned()) } else { Ok(()) }
 }
 

@@ -28,7 +28,7 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         let (epoch, place) = (self.fences.epoch(vps)?, self.places.of(vps));
-        let need_stopped = || match guest(&place) {
+        let require_stopped = || match guest(&place) {
             Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
             None => Ok(()),
         };
@@ -36,12 +36,12 @@ impl Service {
             session.accept()?;
             // The lock keeps the pass out of snapshots until it is whole.
             let _volume = self.locks.take(vps, LockKind::Volume, context)?;
-            let (pool, volume) = need_stopped().and_then(|()| self.container_volume(vps))?;
+            let (pool, volume) = require_stopped().and_then(|()| self.container_volume(vps))?;
             let incoming = Incoming { input: session.input(), has_changes, disk_bytes, reader: self.user };
             let staged = incoming.stage(&volume, context)?;
             staged.check_identity(&volume)?;
             let _power = self.locks.take(vps, LockKind::Power, context)?;
-            need_stopped()?;
+            require_stopped()?;
             if self.fences.epoch(vps)? != epoch {
                 return Err(failed("the server was moved or rolled back during the pass; try again"));
             }

@@ -77,7 +77,7 @@ impl Service {
         let place = self.places.of(vps);
         let main = guest(&place).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
         if card.bridge.is_some() {
-            self.need_lease(vps)?;
+            self.require_lease(vps)?;
         }
         let link = self.private_links.of(vps, main.engine, main.identity.0, card);
         let network = link.open(&place, card)?;

@@ -11,7 +11,7 @@ use engine_protocol::{Contents, EngineRequest, SnapshotTrouble};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, WORKSPACE, fence, image, make, need_root, not_run, output_of, point, vps, wait_until,
+    Host, WORKSPACE, fence, image, make, require_root, not_run, output_of, point, vps, wait_until,
 };
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
@@ -42,7 +42,7 @@ fn run(host: &Host, text: &str) -> String {
 
 #[test]
 fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
-    need_root!();
+    require_root!();
     let tools = Path::new(WORKSPACE).join("target/tools");
     let (kernel, agent) = (tools.join("guest-kernel"), tools.join("guest-agent/usr/sbin/qemu-ga"));
     if !kernel.join("vmlinuz").exists() || !agent.exists() {

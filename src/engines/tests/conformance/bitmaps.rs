@@ -10,7 +10,7 @@ use log_format::ids::{HostId, JobId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, need_root, output_of, point, vps};
+use crate::host::{Host, POOL, block_on, fence, fence_in, image, make, require_root, output_of, point, vps};
 use crate::machines::disk_of;
 use crate::small_machine::monitor;
 
@@ -103,7 +103,7 @@ fn bytes_of_snapshots(host: &Host) -> u64 {
 
 #[test]
 fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
-    need_root!();
+    require_root!();
     let pair = Pair::new(16);
     let (source, numbers) = (&pair.source, std::cell::Cell::new(1));
     let changes = |commands: &[&str], most_bytes: u64| {
@@ -164,7 +164,7 @@ fn a_rollback_needs_no_full_snapshot(host: &Host, number: u8) {
 #[test]
 #[ignore = "takes forty snapshots: make test-hosting"]
 fn the_layers_of_a_disk_are_bounded() {
-    need_root!();
+    require_root!();
     let pair = Pair::new(16);
     pair.source.start(1);
     pair.copy(1);
@@ -192,7 +192,7 @@ fn io_of(processes: &[String]) -> [u64; 2] {
 #[test]
 #[ignore = "writes four gigabytes: make test-hosting"]
 fn ten_megabytes_of_writes_to_a_gigabyte_cost_less_than_twenty() {
-    need_root!();
+    require_root!();
     let pair = Pair::new(1_024);
     pair.source.start(1);
     pair.copy(1);

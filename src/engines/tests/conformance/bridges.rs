@@ -6,7 +6,7 @@ use engine_protocol::{EngineRequest, EngineResponse, NicConfig, RunConfig, Runni
 use engines::{BridgeView, Interface, Uplink};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, image, make, make_template, need_root, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, make_template, require_root, running, vps, wait_until};
 use crate::machines::empty_disk;
 
 /// A bridge as earlier versions made it.
@@ -61,7 +61,7 @@ fn host_with(kind: StoreKind, servers: u8) -> Host {
 
 #[test]
 fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
-    need_root!();
+    require_root!();
     let host = host_with(StoreKind::Btrfs, 1);
     let start = || EngineRequest::Start(fence(1), host.definition(1));
     host.refuses(awaiting(&host, 1), ProblemCode::Missing, "waits for the bridge 'br9'");
@@ -95,7 +95,7 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
 
 #[test]
 fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
-    need_root!();
+    require_root!();
     let host = host_with(StoreKind::Btrfs, 2);
     ip(&host, &format!("link add br9 {UNMARKED}; address add 10.9.0.254/24 dev br9"));
     host.start(1);
@@ -118,7 +118,7 @@ fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
 
 #[test]
 fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
-    need_root!();
+    require_root!();
     let host = host_with(StoreKind::Btrfs, 1);
     let look = |bridge, range: &str, gateway: &str| {
         let look = || engines::inspect_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
@@ -145,7 +145,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
 
 #[test]
 fn the_hosts_user_sees_whether_a_bridge_has_an_uplink() {
-    need_root!();
+    require_root!();
     let host = host_with(StoreKind::Btrfs, 1);
     let after = |change: &str| {
         ip(&host, change);
@@ -162,13 +162,13 @@ fn the_hosts_user_sees_whether_a_bridge_has_an_uplink() {
 
 #[test]
 fn a_container_that_has_lost_its_bridge_is_plugged_in_again() {
-    need_root!();
+    require_root!();
     lose_the_bridge(StoreKind::Btrfs);
 }
 
 #[test]
 fn a_machine_that_has_lost_its_bridge_is_plugged_in_again() {
-    need_root!();
+    require_root!();
     lose_the_bridge(StoreKind::Qcow2);
 }
 
@@ -205,13 +205,13 @@ fn lose_the_bridge(kind: StoreKind) {
 
 #[test]
 fn a_container_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
-    need_root!();
+    require_root!();
     leave_the_bridge_alone(StoreKind::Btrfs);
 }
 
 #[test]
 fn a_machine_leaves_the_mtu_and_the_mac_address_of_its_bridge_alone() {
-    need_root!();
+    require_root!();
     leave_the_bridge_alone(StoreKind::Qcow2);
 }
 

@@ -3,7 +3,7 @@
 use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::{Capacity, PoolChange, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, mac, need_root};
+use crate::host::{Host, POOL, fence, mac, require_root};
 use crate::image_files::SMALL_ROOT;
 
 fn capacity(host: &Host, gateways: &[&str]) -> Capacity {
@@ -14,7 +14,7 @@ fn capacity(host: &Host, gateways: &[&str]) -> Capacity {
 
 #[test]
 fn the_mac_addresses_of_host_and_gateways_are_taken_but_not_those_of_servers() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.run(&format!("ip link add br9 address {} up type bridge", mac(200)));
     host.run("ip address add 10.9.0.254/24 dev br9");
@@ -33,7 +33,7 @@ fn the_mac_addresses_of_host_and_gateways_are_taken_but_not_those_of_servers() {
 
 #[test]
 fn a_pool_is_removed_with_its_cached_images_but_not_with_a_server() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let remove = EngineRequest::ChangePool(POOL.to_owned(), PoolChange::Remove);
     host.prepare(SMALL_ROOT);

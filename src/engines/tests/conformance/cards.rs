@@ -5,7 +5,7 @@ use std::fs;
 use engine_protocol::{HealthProbe, EngineRequest, NicConfig, HealthCheckResult, RunConfig};
 use log_format::event::{Cpus, ProblemCode, StoreKind, VpsOption};
 
-use crate::host::{Host, fence, image, mac, make, make_template, need_root, running, wait_until};
+use crate::host::{Host, fence, image, mac, make, make_template, require_root, running, wait_until};
 use crate::machines::empty_disk;
 use crate::health_checks::check_health;
 
@@ -45,7 +45,7 @@ fn quota(host: &Host) -> Option<u32> {
 
 #[test]
 fn a_container_gets_cards_addresses_and_a_limit_at_its_start_and_while_it_runs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let change =
@@ -100,7 +100,7 @@ fn a_container_gets_cards_addresses_and_a_limit_at_its_start_and_while_it_runs()
 
 #[test]
 fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "fd09::1")], None)));
@@ -115,7 +115,7 @@ fn a_container_gets_its_address_although_a_neighbour_has_answered_for_it() {
 
 #[test]
 fn a_card_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let prepare = "mkdir -p etc/palisade etc/network/if-down.d etc/network/if-post-down.d etc/network/if-up.d var/run
@@ -133,7 +133,7 @@ fn a_card_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
 
 #[test]
 fn an_address_that_the_guest_refuses_costs_it_no_card() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -153,7 +153,7 @@ fn an_address_that_the_guest_refuses_costs_it_no_card() {
 
 #[test]
 fn a_machine_gets_its_cards_and_processors_at_its_start() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
     host.ok(EngineRequest::Start(fence(1), with(&host, &[(0, "10.9.0.1"), (1, "10.8.0.1")], Some(200))));

@@ -3,7 +3,7 @@
 use engine_protocol::session::{Frame, SessionRequest};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, need_root, vps, wait_until};
+use crate::host::{Host, require_root, vps, wait_until};
 
 fn is_changed_by(host: &Host, script: &str) -> bool {
     let watch = host.open(SessionRequest::Changes(vps(1))).unwrap();
@@ -14,7 +14,7 @@ fn is_changed_by(host: &Host, script: &str) -> bool {
 
 #[test]
 fn files_and_services_count_as_changes_and_logs_do_not() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let boot = "mkdir -p /var/log /srv/a; : >/srv/a/one; : >/srv/a/two; sleep 999 & echo $! >/srv/pid; exec sleep 999";
     host.make_script(1, boot, "SIGKILL");

@@ -9,7 +9,7 @@ use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
 use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, VpsOption};
 
-use crate::host::{Host, WORKSPACE, fence, image, make, need_root, output_of, point, vps};
+use crate::host::{Host, WORKSPACE, fence, image, make, require_root, output_of, point, vps};
 use crate::machines::disk_of;
 
 /// How long an emulated Debian may take to boot on a busy machine.
@@ -44,7 +44,7 @@ fn make_with(number: u8, contents: Contents, password: Option<&str>, setup: Gues
 
 #[test]
 fn every_format_gives_the_same_disk_and_is_read_without_root() {
-    need_root!();
+    require_root!();
     let host = host_with_disks();
     for (number, name) in (1..).zip(["raw", "qcow2", "vmdk", "vhdx", "ova"]) {
         host.ok(make(fence(number), image(&host.scratch.0.join(name)), None));
@@ -79,7 +79,7 @@ fn with_extent(path: &str) -> String {
 
 #[test]
 fn a_disk_that_names_another_path_is_refused_in_every_format() {
-    need_root!();
+    require_root!();
     let host = host_with_disks();
     // The flag HasParent follows the block size in the first entry of a VHDX's metadata.
     let with_parent = r"cp vhdx bad; at=$(grep -obUa metadata bad | head -1 | cut -d: -f1)
@@ -117,7 +117,7 @@ const OVA_TOOLS: &str = r#"rm -f given; ovf() { n=0; { echo '<o:Envelope xmlns:o
 
 #[test]
 fn an_ova_is_read_through_its_descriptor() {
-    need_root!();
+    require_root!();
     let (host, scripts) = (
         host_with_disks(),
         [
@@ -138,7 +138,7 @@ fn an_ova_is_read_through_its_descriptor() {
 
 #[test]
 fn a_file_that_fails_a_proof_of_its_own_is_refused() {
-    need_root!();
+    require_root!();
     let host = host_with_disks();
     for (script, words) in [
         ("head -c 600K vmdk >given", "cut short"),
@@ -170,7 +170,7 @@ fn a_file_that_fails_a_proof_of_its_own_is_refused() {
 
 #[test]
 fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
-    need_root!();
+    require_root!();
     let host = host_with_disks();
     let started = |number| {
         host.start(number);
@@ -216,7 +216,7 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
 
 #[test]
 fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
-    need_root!();
+    require_root!();
     let host = host_with_disks();
     let (raw, sized) =
         (image(&host.scratch.0.join("raw")), |bytes| vec![VpsOption::Disk(bytes), VpsOption::Uefi(true)]);
@@ -281,7 +281,7 @@ fn start_debian(options: Vec<VpsOption>) -> (Host, RunConfig) {
 #[test]
 #[ignore = "boots Debian twice under emulation: make test-hosting"]
 fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
-    need_root!();
+    require_root!();
     let (host, mut definition) = start_debian(vec![VpsOption::Disk(2 << 30)]);
     let is_password =
         r#"perl -e '$hash = (getpwnam "root")[1]; print crypt("a word for root", $hash) eq $hash'"#;
@@ -313,7 +313,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
 #[test]
 #[ignore = "boots Debian under emulation: make test-hosting"]
 fn cloud_init_sets_up_a_debian_by_uefi_with_two_processors() {
-    need_root!();
+    require_root!();
     let (host, _) = start_debian(vec![VpsOption::Cpus(Cpus(200)), VpsOption::Uefi(true)]);
     assert_eq!(
         over_ssh(&host, "10.9.0.1", "hostname; nproc; ls -d /sys/firmware/efi"),

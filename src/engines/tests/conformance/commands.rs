@@ -9,14 +9,14 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing};
 use log_format::event::{Problem, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, need_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make_template, require_root, point, vps, wait_until};
 use crate::session::{Session, script};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
 
 #[test]
 fn a_command_runs_inside_its_container_and_ends_with_its_session() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.refuses_session(script(1, "true"), Invalid, "does not run");
@@ -172,7 +172,7 @@ fn a_cut_ends_the_command_but_a_normal_end_leaves_daemons(host: &Host) {
 
 #[test]
 fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let text = "if [ -e /ran ]; then echo again; else : >/ran; echo out; echo err >&2; fi; exec sleep 999";
     host.make_script(1, text, "KILL");
@@ -200,7 +200,7 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
 
 #[test]
 fn an_open_shell_does_not_keep_a_server_from_stopping() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -213,7 +213,7 @@ fn an_open_shell_does_not_keep_a_server_from_stopping() {
 
 #[test]
 fn a_snapshot_hook_runs_after_every_before() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);

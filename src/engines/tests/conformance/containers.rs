@@ -6,13 +6,13 @@ use std::os::unix::fs::MetadataExt;
 use engine_protocol::{Contents, EngineRequest, EngineResponse, RunConfig, Running};
 use log_format::event::{ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make, make_template, need_root, point, running, vps, wait_until};
+use crate::host::{Host, fence, mac, make, make_template, require_root, point, running, vps, wait_until};
 
 const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
 
 #[test]
 fn a_container_has_its_name_address_and_memory_and_no_root() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -33,7 +33,7 @@ fn a_container_has_its_name_address_and_memory_and_no_root() {
 
 #[test]
 fn a_process_can_finish_its_writes_within_the_grace_period() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -56,7 +56,7 @@ fn a_process_can_finish_its_writes_within_the_grace_period() {
 
 #[test]
 fn each_image_gets_its_own_stop_signal() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let traps = [(1, "PWR", "SIGPWR"), (2, "TERM", "SIGTERM"), (3, "37", "SIGRTMIN+3"), (4, "TERM", "")];
     for (number, trap, signal) in traps {
@@ -76,7 +76,7 @@ fn each_image_gets_its_own_stop_signal() {
 
 #[test]
 fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for (number, address, gateway) in [(1, "10.9.0.1", "10.9.0.254"), (2, "fd09::2", "fd09::fe")] {
         let mut definition = host.definition(number);
@@ -107,7 +107,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
 
 #[test]
 fn the_five_busiest_processes_are_listed() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let spin = "(printf 'b) \\377usy' >/proc/self/comm; while :; do :; done) &";
     host.make_script(1, &format!("for _ in 1 2 3 4 5 6; do sleep 1000 & done; {spin} {spin} wait"), "");
@@ -122,7 +122,7 @@ fn the_five_busiest_processes_are_listed() {
 
 #[test]
 fn a_clone_finishes_while_the_disk_is_saturated() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let write = "while :; do dd if=/dev/zero of=/load bs=1M count=32 conv=fsync; echo >/busy; done";
     host.make_script(1, &format!("[ $(hostname) = pbx1 ] || exec sleep 1000; {write}"), "");
@@ -136,7 +136,7 @@ fn a_clone_finishes_while_the_disk_is_saturated() {
 
 #[test]
 fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let trial = |number| EngineRequest::TestBoot(fence(number), host.definition(number));
     host.ok(make_template(fence(1), "registrar"));
@@ -176,7 +176,7 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
 
 #[test]
 fn two_services_of_one_machine_keep_the_same_server_apart() {
-    need_root!();
+    require_root!();
     let hosts = [Host::new(StoreKind::Btrfs), Host::new(StoreKind::Btrfs)];
     for host in &hosts {
         host.ok(make_template(fence(1), "busybox"));

@@ -11,7 +11,7 @@ use log_format::event::StoreKind;
 use log_format::ids::RecoveryPointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, output_of, point, vps, wait_until};
 use crate::layout::Layer;
 use crate::session::script;
 
@@ -24,14 +24,14 @@ const FILES: &str = "mkdir -p /srv/pbx/old /memory; cd /srv/pbx; echo one >sip.c
 
 #[test]
 fn files_are_copied_inside_the_container_whole_or_not_at_all() {
-    need_root!();
+    require_root!();
     copy_in_both_directions(StoreKind::Btrfs);
 }
 
 #[test]
 #[ignore = "ZFS takes long to make and remove its drafts: make test-hosting"]
 fn files_are_copied_on_zfs_too() {
-    need_root!();
+    require_root!();
     copy_in_both_directions(StoreKind::Zfs);
 }
 

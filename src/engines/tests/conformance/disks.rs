@@ -10,7 +10,7 @@ use engine_protocol::{EndingCause, EngineRequest, EngineResponse, GuestSetup, Pa
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::fitness::check;
-use crate::host::{Host, fence, image, make, need_root, output_of, point, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, require_root, output_of, point, running, vps, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;
 use crate::liveness::{causes, liveness_once};
@@ -86,7 +86,7 @@ fn leave(host: &Host, bytes: u64) {
 
 #[test]
 fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
-    need_root!();
+    require_root!();
     let (host, definition) = host_with_small_pool();
     host.ok(EngineRequest::Start(fence(1), definition));
     let before = free_bytes(&host);
@@ -100,7 +100,7 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
 
 #[test]
 fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
-    need_root!();
+    require_root!();
     let (host, definition) = host_with_small_pool();
     host.ok(EngineRequest::Start(fence(1), definition.clone()));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
@@ -118,7 +118,7 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
 
 #[test]
 fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
-    need_root!();
+    require_root!();
     let (host, definition) = host_with_small_pool();
     let (start, size) =
         (EngineRequest::Start(fence(1), definition), || fs::metadata(disk_of(&host, 1)).unwrap().len());
@@ -137,7 +137,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
 
 #[test]
 fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(1);
@@ -159,7 +159,7 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
 
 #[test]
 fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&disk(&host, &[(0, ECHO)])), None));
     let console = || SessionRequest::Exec(vps(1), Exec::default());
@@ -193,7 +193,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
 
 #[test]
 fn a_disk_for_uefi_alone_is_refused() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let efi_type = 0x28732ac1_1ff8_d211_ba4b_00a0c93ec93b_u128.to_be_bytes();
     let gpt: [(usize, &[u8]); 3] = [(450, b"\xee"), (512, b"EFI PART"), (1_024 + 14 * 128, &efi_type)];

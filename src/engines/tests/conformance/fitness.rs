@@ -5,7 +5,7 @@ use std::fs;
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, Needs};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, fence_in, make_template, need_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, point, vps, wait_until};
 
 fn points(number: u8) -> EngineRequest {
     EngineRequest::Points { vps: vps(number), pool: POOL.to_owned() }
@@ -20,7 +20,7 @@ pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut Needs)) -> EngineRequest
 
 #[test]
 fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
-    need_root!();
+    require_root!();
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
         let host = Host::new(kind);
         let measure =
@@ -55,7 +55,7 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
 
 #[test]
 fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
@@ -79,7 +79,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
 
 #[test]
 fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let answers = |number| {
         let question = HealthProbe::Sip { card: host.definition(number).card, port: 5060 };
@@ -97,7 +97,7 @@ fn a_running_container_is_asked_for_sip_unseen_by_its_host() {
 
 #[test]
 fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });

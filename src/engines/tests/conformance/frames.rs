@@ -10,7 +10,7 @@ use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, Filtered, Mac, StoreKind, VpsOption,
 };
 
-use crate::host::{Host, fence, mac, make_template, need_root, output_of, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, output_of, wait_until};
 use crate::ports::{filtered, in_mode, reconfigure};
 
 /// Sends frames from one processor, so that they stay in order.
@@ -193,7 +193,7 @@ fn names(frames: &[(&'static str, Frame)]) -> Vec<&'static str> {
 
 #[test]
 fn a_port_passes_only_the_frames_that_its_guest_may_send() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.ok(EngineRequest::Start(fence(1), in_mode(&host, 1, AddressFilter::On)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, Outside};
 use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, StoreKind};
 
-use crate::host::{Host, PROGRAM, fence, mac, make_template, need_root, output_of, vps, wait_until};
+use crate::host::{Host, PROGRAM, fence, mac, make_template, require_root, output_of, vps, wait_until};
 use crate::ports::{in_guest, in_mode};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -116,7 +116,7 @@ fn opening(reaches: &[&str]) -> Guard {
 
 #[test]
 fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
-    need_root!();
+    require_root!();
     let mut lab = Lab::new();
     lab.services().for_each(|(machine, to)| lab.is_open(machine, to));
     services_in_use_are_found(&lab);

@@ -14,7 +14,7 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::cloud_images::shell;
-use crate::host::{Host, POOL, fence, image, make_template, need_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, image, make_template, require_root, output_of, point, vps, wait_until};
 use crate::image_files::{add_image, image_id};
 use crate::layout::{Layer, Layout};
 
@@ -46,7 +46,7 @@ fn has_zone(host: &Host, number: u8, zone: &str) -> bool {
 
 #[test]
 fn a_container_gets_its_basics_and_keeps_what_was_changed_by_hand() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     bad_values_are_refused(&host);
     a_new_server_replaces_what_its_image_brought(&host);
@@ -315,7 +315,7 @@ impl Drop for Lxcfs {
 
 #[test]
 fn a_container_sees_its_own_memory_through_lxcfs_and_starts_without_it() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     let mut command = host.command("setpriv");
     command

@@ -9,7 +9,7 @@ use engine_protocol::HealthCheckResult::{Answered, Nearby, Silent, Unknown, With
 use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, NicConfig, HealthCheck, HealthCheckResult};
 use log_format::event::{AddressFilter, InboundPorts, StoreKind, VpsOption};
 
-use crate::host::{Host, fence, mac, make_template, need_root, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, vps, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 use crate::liveness::{set_frozen, liveness_once};
 
@@ -69,7 +69,7 @@ fn answer_one_connection(listener: &TcpListener, answer: &[u8]) {
 
 #[test]
 fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
     let mut definition = in_mode(&host, 1, AddressFilter::On);
@@ -181,7 +181,7 @@ fn a_new_mac_address_is_followed(host: &Host, card: &NicConfig) {
 
 #[test]
 fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "registrar"));
     let definition = in_mode(&host, 1, AddressFilter::On);
@@ -204,7 +204,7 @@ fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own()
 
 #[test]
 fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for number in 1..=3 {
         host.ok(make_template(fence(number), "busybox"));

@@ -46,14 +46,14 @@ pub(crate) struct Host {
 }
 
 /// Ends a test that needs root, and says so even if the harness captures output.
-macro_rules! need_root {
+macro_rules! require_root {
     () => {
         if !rustix::process::geteuid().is_root() {
             return crate::host::not_run("virtual servers need root");
         }
     };
 }
-pub(crate) use need_root;
+pub(crate) use require_root;
 
 pub(crate) fn not_run(why: &str) {
     crate::not_run::report("conformance", why);

@@ -9,7 +9,7 @@ use engine_protocol::Contents;
 use log_format::event::{ProblemCode, StoreKind};
 use serde_json::{Value, json};
 
-use crate::host::{Host, make_image, need_root};
+use crate::host::{Host, make_image, require_root};
 use crate::image_files::{SMALL_ROOT, make_with_key};
 use crate::layout::Layout;
 
@@ -22,7 +22,7 @@ const TAGGED_LAYOUT: &str = "umoci init --layout oci
 
 #[test]
 fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.prepare(
@@ -58,7 +58,7 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
 
 #[test]
 fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_all_causes() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.prepare(
@@ -106,7 +106,7 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
 
 #[test]
 fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.prepare(
@@ -123,7 +123,7 @@ fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
 
 #[test]
 fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.prepare(
@@ -165,7 +165,7 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
 
 #[test]
 fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.prepare(TAGGED_LAYOUT);
@@ -263,7 +263,7 @@ fn answer_as_registry(mut client: TcpStream, layout: &Path) {
 
 #[test]
 fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     // The first byte of these two capabilities is a newline, which also ends a PAX record.
     host.prepare(

@@ -4,7 +4,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, fence, make, need_root, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make, require_root, point, vps, wait_until};
 use crate::image_files::{SMALL_ROOT, add_image, image_id, make_with_key};
 
 const IMAGE: u8 = 200;
@@ -38,7 +38,7 @@ fn drop_image() -> EngineRequest {
 
 #[test]
 fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
-    need_root!();
+    require_root!();
     let (btrfs, zfs) = (Host::new(StoreKind::Btrfs), Host::new(StoreKind::Zfs));
     btrfs.prepare(SMALL_ROOT);
     btrfs.prepare(RICH_ROOT);
@@ -87,7 +87,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
 
 #[test]
 fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.ok(add_image(IMAGE, host.path("root")));
@@ -119,7 +119,7 @@ fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
 
 #[test]
 fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.prepare(SMALL_ROOT);
     host.ok(host.make_from(1, "root"));
@@ -146,7 +146,7 @@ fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
 
 #[test]
 fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_free() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let (name, site) = ("small".to_owned(), PoolSite::Loop(256 << 20));
     host.ok(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site });

@@ -10,7 +10,7 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::host::{
-    Host, block_on, fence, image, make, make_image, make_template, need_root, output_of, point, vps,
+    Host, block_on, fence, image, make, make_image, make_template, require_root, output_of, point, vps,
 };
 use crate::layout::{Layer, Layout, blob_path};
 
@@ -24,7 +24,7 @@ fn hash(password: &str, salt: &str) -> String {
 
 #[test]
 fn a_server_from_an_oci_image_needs_a_new_root_password() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let shadow = format!("daemon:*:1::::::\nroot:{}:1:2:3:4:::\n", hash("changeme", "salt"));
     let users = Layer::default().file("etc/passwd", "root::0:0::/root:/bin/sh\n").file("etc/shadow", shadow);
@@ -46,7 +46,7 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
 
 #[test]
 fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let lower = ["d/gone", "d/tree/leaf", "d/opaque/old", "d/opaque/sub/old", "d/now-a-folder", "d/kept"];
     let lower = lower.into_iter().fold(Layer::default(), |layer, path| layer.file(path, "lower\n"));
@@ -84,7 +84,7 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
 
 #[test]
 fn no_path_and_no_link_of_an_image_leads_out_of_it() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let outside = host.scratch.0.join("outside");
     fs::create_dir(&outside).unwrap();
@@ -120,7 +120,7 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
 
 #[test]
 fn a_bad_image_is_refused_with_the_reason() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let refuses = |layout: Layout, words| {
         host.refuses(make_image(1, &layout.write(&host.scratch.0)), ProblemCode::Invalid, words);
@@ -160,7 +160,7 @@ fn a_bad_image_is_refused_with_the_reason() {
 
 #[test]
 fn a_volume_from_another_host_is_checked_before_it_runs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let volume = host.volume(1);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::{Admitted, EngineRequest, EngineResponse, Inbound, Isolation, PortVisits, RunConfig};
 use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protocol, StoreKind, VpsOption};
 
-use crate::host::{Host, fence, need_root, output_of, vps, wait_until};
+use crate::host::{Host, fence, require_root, output_of, vps, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
 use crate::liveness::liveness;
 
@@ -155,7 +155,7 @@ fn admit_phones(host: &Host, phones: Vec<IpAddr>) {
 
 #[test]
 fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(SERVER, REBOOTS, "KILL");
     assert_eq!(visits(&host), None);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
 use log_format::event::{AddressFilter, Filtered, StoreKind};
 
-use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::host::{Host, fence, make_template, require_root, vps, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -79,7 +79,7 @@ fn two_customers(reach: Option<Reach>) -> Isolation {
 
 #[test]
 fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.run("busybox sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
     host.run("ip link set lo up");

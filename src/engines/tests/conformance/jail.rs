@@ -8,7 +8,7 @@ use std::process::Command;
 use engine_protocol::{EngineRequest, RunConfig};
 use log_format::event::{CpuModel, StoreKind, VpsOption};
 
-use crate::host::{Host, fence, image, make, need_root, output_of, point, running};
+use crate::host::{Host, fence, image, make, require_root, output_of, point, running};
 use crate::machines::{disk_of, empty_disk};
 use crate::small_machine::monitor;
 
@@ -31,7 +31,7 @@ PATH=${PATH#*:} exec qemu-system-x86_64 "${words[@]}"
 
 #[test]
 fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
-    need_root!();
+    require_root!();
     let host = with_machines([1, 2]);
     assert_eq!([1, 2].map(|number| host.start(number)), [1, 2].map(running));
     let [own, other] = [1, 2].map(|number| host.process(number, "qemu.pid"));
@@ -61,7 +61,7 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
 
 #[test]
 fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
-    need_root!();
+    require_root!();
     let mut host = with_machines([1]);
     let earlier = host.scratch.0.join("bin/qemu-system-x86_64");
     fs::write(&earlier, AS_IN_0_2_0.replace("USER", SHARED_USER)).unwrap();
@@ -87,7 +87,7 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
 
 #[test]
 fn a_new_machine_gets_no_nested_virtualization() {
-    need_root!();
+    require_root!();
     let host = with_machines([1]);
     let options = vec![VpsOption::CpuModel(CpuModel::Host)];
     host.ok(EngineRequest::Start(fence(1), RunConfig { options, ..host.definition(1) }));

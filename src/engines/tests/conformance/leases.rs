@@ -16,7 +16,7 @@ use log_format::ids::{Epoch, HostId};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::host::{Host, fence, mac, need_root, output_of, running, vps, wait_until};
+use crate::host::{Host, fence, mac, require_root, output_of, running, vps, wait_until};
 use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
@@ -125,7 +125,7 @@ fn classifiers(host: &Host) -> usize {
 
 #[test]
 fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1, 2]);
     let mut definition = in_mode(&host, 1, AddressFilter::On);
     definition.options.push(VpsOption::Bandwidth(100));
@@ -175,7 +175,7 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
 
 #[test]
 fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1]);
     renew(&host, HOUR, &[1]);
     host.start(1);
@@ -215,7 +215,7 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
 
 #[test]
 fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1]);
     host.start(1);
     let (overtaken, late) = (grant(HOUR, &[1]), grant(SOON, &[1]));
@@ -250,7 +250,7 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
 
 #[test]
 fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
-    need_root!();
+    require_root!();
     let host = host_with(&[1, 2]);
     host.start(1);
     // Another program's filter has the classifier's priority.
@@ -271,7 +271,7 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
 
 #[test]
 fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1, 2]);
     let first = host.client.directory().join(format!("servers/{}", vps(1)));
     host.start(1);
@@ -304,7 +304,7 @@ fn set_system_state(host: &Host, state: &str) {
 
 #[test]
 fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1, 2]);
     renew(&host, HOUR, &[1]);
     for number in [1, 2] {
@@ -378,7 +378,7 @@ wire.send(bytes.fromhex('ffffffffffff 020000000009 88b5') + notice)";
 
 #[test]
 fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim_ends_that() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1]);
     host.start(1);
     let path = |host: &Host| watch(host, None).paths.pop().map(|(_, path)| path);
@@ -412,7 +412,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
 
 #[test]
 fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
-    need_root!();
+    require_root!();
     let mut host = host_with(&[1, 2]);
     let entry =
         |(number, tenure)| Startable { fence: fence(number), definition: host.definition(number), tenure };

@@ -10,7 +10,7 @@ use engine_protocol::{EngineRequest, RunConfig};
 use log_format::event::{StoreKind, Swap, VpsOption};
 use serde_json::Value;
 
-use crate::host::{Host, fence, image, make, make_template, need_root, point, running, vps, wait_until};
+use crate::host::{Host, fence, image, make, make_template, require_root, point, running, vps, wait_until};
 use crate::machines::empty_disk;
 use crate::session::script;
 
@@ -71,7 +71,7 @@ fn reboot_from_inside(host: &Host) {
 
 #[test]
 fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_lift_them() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -108,7 +108,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
 
 #[test]
 fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let perl = "cp /usr/bin/perl bin/perl; umask 022; chmod a+rx bin/perl
         cp --parents --dereference $(ldd /usr/bin/perl | grep -o '/[^ ]*') .";
@@ -136,7 +136,7 @@ fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
 
 #[test]
 fn memory_below_the_use_waits_for_the_next_start() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.start(1);
@@ -161,7 +161,7 @@ fn throttles(host: &Host) -> [u64; 2] {
 
 #[test]
 fn a_machine_is_throttled_from_its_start_and_while_it_runs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     host.ok(make(fence(1), image(&empty_disk(&host.scratch.0, "disk", &[])), None));
     let at = |megabytes| RunConfig { options: vec![VpsOption::Io(megabytes)], ..host.definition(1) };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerLiveness, Liveness};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{Host, POOL, fence, make_template, need_root, output_of, point, vps, wait_until};
+use crate::host::{Host, POOL, fence, make_template, require_root, output_of, point, vps, wait_until};
 use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
@@ -58,7 +58,7 @@ fn kill(id: &str) {
 
 #[test]
 fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, OBEDIENT, "SIGTERM");
     assert_eq!(liveness(&host, 1), None);
@@ -100,7 +100,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
 
 #[test]
 fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_ending() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, OBEDIENT, "SIGTERM");
     host.start(1);
@@ -148,7 +148,7 @@ fn await_fault(host: &Host, pool: &str, fault: Option<PoolFault>) {
 
 #[test]
 fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: "spare".to_owned(), kind: StoreKind::Btrfs, site });
@@ -172,7 +172,7 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
 
 #[test]
 fn a_pool_of_zfs_shows_that_it_is_read_only() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Zfs);
     let dataset = format!("{}/palisade", host.run("zpool list -H -o name").trim());
     await_fault(&host, POOL, None);

@@ -13,7 +13,7 @@ use log_format::event::{
 
 use crate::fitness::check;
 use crate::host::{
-    Host, WORKSPACE, fence, image, mac, make, make_template, need_root, not_run, output_of, point, running,
+    Host, WORKSPACE, fence, image, mac, make, make_template, require_root, not_run, output_of, point, running,
     vps, wait_until,
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
@@ -75,7 +75,7 @@ pub(crate) fn start_of_disk(host: &Host, number: u8) -> String {
 
 #[test]
 fn a_machine_boots_is_read_back_and_stops_gracefully() {
-    need_root!();
+    require_root!();
     let kernel = Path::new(WORKSPACE).join("target/tools/guest-kernel");
     if !kernel.join("vmlinuz").exists() {
         return not_run("`make setup-test` on Debian fetches the kernel");
@@ -204,7 +204,7 @@ fn its_closed_port_admits_only_the_named(host: &Host) {
 
 #[test]
 fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let folder = &host.scratch.0;
     let refuses =

@@ -13,7 +13,7 @@ use engine_protocol::{
 };
 use log_format::event::{ProblemCode, StoreKind, VpsOption};
 
-use crate::host::{Host, POOL, fence, fence_in, image, make, need_root, output_of, vps, wait_until};
+use crate::host::{Host, POOL, fence, fence_in, image, make, require_root, output_of, vps, wait_until};
 use crate::machines::disk_of;
 use crate::session::Session;
 use crate::small_machine::{count, has_counted, is_running, make_counter};
@@ -163,7 +163,7 @@ fn next_frame(session: &Session) -> Option<Frame> {
 
 #[test]
 fn a_machine_moves_live_or_goes_on_at_its_source() {
-    need_root!();
+    require_root!();
     let mut pair = Pair::new();
     let noise = pair.hosts[0].scratch.0.join("counter.raw");
     what_does_not_fit_is_refused(&pair);
@@ -205,7 +205,7 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
 #[test]
 #[ignore = "moves a machine thirty times: make test-hosting"]
 fn each_side_is_killed_or_cut_off_at_each_message_and_the_machine_runs_once() {
-    need_root!();
+    require_root!();
     let mut pair = Pair::new();
     for step in STEPS {
         for disruption in [Disruption::Cut, Disruption::SourceService, Disruption::TargetService, Disruption::TargetQemu] {

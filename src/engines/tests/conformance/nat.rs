@@ -6,7 +6,7 @@ use std::process::Stdio;
 use engine_protocol::{EngineRequest, NicConfig, RunConfig};
 use log_format::event::StoreKind;
 
-use crate::host::{Host, PROGRAM, fence, make_template, need_root, output_of, wait_until};
+use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, wait_until};
 
 /// Whether the container reaches the outside by IPv4 and by IPv6. The outside has no route back.
 const PINGS: &str = "for to in 192.0.2.2 2001:db8::2; do ping -c 1 -W 1 $to >/dev/null && echo $to; done; :";
@@ -21,7 +21,7 @@ fn with_nat(host: &Host, has_nat: bool) -> RunConfig {
 
 #[test]
 fn a_network_with_nat_reaches_the_outside_until_nat_is_turned_off() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     // The namespace ends with this process, which ends when its input is closed.
     let mut outside = host.command("unshare").args(["--net", "cat"]).stdin(Stdio::piped()).spawn().unwrap();

@@ -7,7 +7,7 @@ use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, need_root, output_of, point, running, vps, wait_until,
+    Host, POOL, fence, fence_in, image, make, require_root, output_of, point, running, vps, wait_until,
 };
 use crate::machines;
 
@@ -21,20 +21,20 @@ struct Pair {
 
 #[test]
 fn lxc_on_btrfs() {
-    need_root!();
+    require_root!();
     live(containers(StoreKind::Btrfs));
 }
 
 #[test]
 fn lxc_on_zfs() {
-    need_root!();
+    require_root!();
     live(containers(StoreKind::Zfs));
 }
 
 /// No guest boots here: `machines` has the test with a kernel.
 #[test]
 fn qemu_on_qcow2() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let disk = machines::empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     let mark = |host: &Host, number, text: &str| {

@@ -8,7 +8,7 @@ use engine_protocol::{EngineRequest, EngineResponse, Isolation, NicConfig, RunCo
 use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, VpsOption};
 
 use crate::fitness::check;
-use crate::host::{Host, fence, mac, make_template, need_root, output_of, running, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, output_of, running, vps, wait_until};
 
 /// Claims a foreign address at once, notes that it has booted, and reboots at `SIGTERM`.
 const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
@@ -81,7 +81,7 @@ fn filters(host: &Host) -> usize {
 
 #[test]
 fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, FORGER, "KILL");
     count_claims(&host);
@@ -137,7 +137,7 @@ fn a_new_card_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut def
 
 #[test]
 fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.beside_service("mount --bind /dev/null $(PATH=$PATH:/usr/sbin command -v nft)");
@@ -159,7 +159,7 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
 
 #[test]
 fn a_card_is_held_to_its_bandwidth_in_both_directions() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let limited = |mbps| {
@@ -226,7 +226,7 @@ fn in_vlan(host: &Host, number: u8, vlan: Option<u16>) -> RunConfig {
 
 #[test]
 fn a_vlan_is_refused_on_a_bridge_that_would_not_keep_it_apart() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.run("ip link add br9 up type bridge");
     let start = |vlan| EngineRequest::Start(fence(1), in_vlan(&host, 1, Some(vlan)));
@@ -241,7 +241,7 @@ fn a_vlan_is_refused_on_a_bridge_that_would_not_keep_it_apart() {
 #[test]
 #[ignore = "needs 802.1Q: make test-systems"]
 fn a_port_is_an_untagged_member_of_its_vlan_alone() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.run("ip link add br9 up type bridge vlan_filtering 1 vlan_default_pvid 7");
     for (number, vlan) in [(1, Some(20)), (2, Some(20)), (3, None)] {

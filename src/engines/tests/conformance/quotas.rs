@@ -7,7 +7,7 @@ use engine_protocol::{Contents, EngineRequest, EngineResponse, Priority, RunConf
 use log_format::event::{PoolChange, PoolSite, ProblemCode, StoreKind, VpsOption};
 
 use crate::host::{
-    Host, POOL, block_on, fence, fence_in, make, make_template, need_root, point, vps, wait_until,
+    Host, POOL, block_on, fence, fence_in, make, make_template, require_root, point, vps, wait_until,
 };
 use crate::rollback::transfer;
 use crate::session::script;
@@ -64,20 +64,20 @@ fn a_disk_holds_its_size(kind: StoreKind) {
 
 #[test]
 fn a_disk_of_btrfs_holds_its_size_through_snapshot_clone_and_rollback() {
-    need_root!();
+    require_root!();
     a_disk_holds_its_size(StoreKind::Btrfs);
 }
 
 #[test]
 #[ignore = "zfs-fuse is slow: make test-hosting"]
 fn a_disk_of_zfs_holds_its_size_through_snapshot_clone_and_rollback() {
-    need_root!();
+    require_root!();
     a_disk_holds_its_size(StoreKind::Zfs);
 }
 
 #[test]
 fn servers_that_write_without_end_leave_a_neighbour_its_room_also_without_the_service() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(EngineRequest::ChangePool(POOL.to_owned(), PoolChange::Remove));
     let site = PoolSite::Loop(300 * MIB);
@@ -109,7 +109,7 @@ fn servers_that_write_without_end_leave_a_neighbour_its_room_also_without_the_se
 
 #[test]
 fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let tool = "tool=$(PATH=$PATH:/sbin:/usr/sbin; command -v btrfs); cp $tool bin/btrfs; umask 022
@@ -141,7 +141,7 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
 
 #[test]
 fn a_spare_copy_leaves_a_server_the_room_of_its_disk() {
-    need_root!();
+    require_root!();
     let (host, pool) = (Host::new(StoreKind::Btrfs), "other".to_owned());
     host.ok(EngineRequest::MakePool {
         name: pool.clone(),

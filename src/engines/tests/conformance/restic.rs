@@ -14,7 +14,7 @@ use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 
 use crate::host::{
-    Host, POOL, fence, fence_in, image, make, make_template, need_root, output_of, point, vps, wait_until,
+    Host, POOL, fence, fence_in, image, make, make_template, require_root, output_of, point, vps, wait_until,
 };
 use crate::machines;
 
@@ -142,7 +142,7 @@ fn serve(host: &Host, arguments: &[&str]) -> Server {
 
 #[test]
 fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() {
-    need_root!();
+    require_root!();
     let host = with_container(StoreKind::Btrfs);
     host.shell(1, "chown 1234:567 /srv/own; chmod 4750 /srv/own");
     let (repository, files) = (folder(&host), host.shell(1, &format!("cd /; {LIST}")));
@@ -166,7 +166,7 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
 #[test]
 #[ignore = "each call of restic takes a second: make test-sites"]
 fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
-    need_root!();
+    require_root!();
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
         let host = with_container(kind);
         let repository = folder(&host);
@@ -208,7 +208,7 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
 
 #[test]
 fn a_state_is_stored_only_if_it_is_whole() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let store = SessionRequest::Repository(folder(&host), RepositorySession::StoreState);
     let state = format!("palisade state 1 {}\n{}", ClusterId::new([7; 16]), "users\n".repeat(200_000));
@@ -225,7 +225,7 @@ fn a_state_is_stored_only_if_it_is_whole() {
 #[test]
 #[ignore = "each call of restic takes a second: make test-sites"]
 fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
-    need_root!();
+    require_root!();
     let host = with_container(StoreKind::Zfs);
     let (repository, size) = (folder(&host), || by_hand(&host, "du -sm repository | cut -f1"));
     host.refuses(tidy(&repository, &[], false), ProblemCode::Missing, "has no folder");
@@ -251,7 +251,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
 #[test]
 #[ignore = "each call of restic takes a second: make test-sites"]
 fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let _server = serve(&host, &["restic", "--user=ada", "--pass=p@ss/word"]);
     let with = |password| {
@@ -272,7 +272,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
 #[test]
 #[ignore = "each call of restic takes a second: make test-sites"]
 fn an_sftp_server_is_used_only_with_its_own_host_key() {
-    need_root!();
+    require_root!();
     let host = with_container(StoreKind::Btrfs);
     by_hand(&host, "for name in client server; do ssh-keygen -q -t ed25519 -N '' -f $name; done");
     let path = |name: &str| host.scratch.0.join(name).display().to_string();
@@ -294,7 +294,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
 #[test]
 #[ignore = "waits two minutes for a silent server: make test-sites"]
 fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
-    need_root!();
+    require_root!();
     let host = with_container(StoreKind::Btrfs);
     let repository = folder(&host);
     fs::create_dir(&repository.location).unwrap();

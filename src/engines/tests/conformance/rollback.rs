@@ -8,7 +8,7 @@ use log_format::event::{PoolSite, Problem, ProblemCode, StoreKind, Transfer};
 use log_format::ids::{HostId, JobId};
 
 use crate::host::{
-    Host, POOL, block_on, fence, fence_in, image, make_template, need_root, output_of, point, vps,
+    Host, POOL, block_on, fence, fence_in, image, make_template, require_root, output_of, point, vps,
 };
 use crate::machines;
 
@@ -53,7 +53,7 @@ fn contents(host: &Host) -> String {
 
 #[test]
 fn a_backup_returns_and_replaces_the_volume_on_btrfs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     roll_back_to_a_backup(&host, StoreKind::Btrfs);
 
@@ -73,7 +73,7 @@ fn a_backup_returns_and_replaces_the_volume_on_btrfs() {
 #[test]
 #[ignore = "zfs-fuse is slow: make test-hosting"]
 fn a_backup_returns_and_replaces_the_volume_on_zfs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Zfs);
     roll_back_to_a_backup(&host, StoreKind::Zfs);
 
@@ -135,7 +135,7 @@ fn roll_back_to_a_backup(host: &Host, kind: StoreKind) {
 
 #[test]
 fn a_machine_goes_back_to_a_snapshot_and_takes_no_setup_from_outside() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let contents = image(&machines::empty_disk(&host.scratch.0, "disk.qcow2", &[]));
     let with = |setup| EngineRequest::MakeVolume {

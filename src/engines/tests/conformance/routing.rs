@@ -12,7 +12,7 @@ use engine_protocol::{
 use log_format::event::{Forward, PortRange, ProblemCode, Protocol, StoreKind};
 use log_format::ids::HostId;
 
-use crate::host::{Host, PROGRAM, fence, make_template, need_root, output_of, vps, wait_until};
+use crate::host::{Host, PROGRAM, fence, make_template, require_root, output_of, vps, wait_until};
 use crate::leases::{HOUR, renew};
 use crate::ports::in_guest;
 
@@ -85,7 +85,7 @@ fn pass_errors(outside: &Host, (phone, pbx): (&UdpSocket, &UdpSocket)) {
 
 #[test]
 fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host() {
-    need_root!();
+    require_root!();
     let [one, two, outside] = [(); 3].map(|()| Host::new(StoreKind::Btrfs));
     connect(&one, &two, "cluster", "192.0.2");
     connect(&one, &outside, "public", "198.51.100");
@@ -134,7 +134,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
 
 #[test]
 fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
-    need_root!();
+    require_root!();
     let (mut host, name) = (Host::new(StoreKind::Btrfs), "switch".to_owned());
     let claim = Claim {
         address: PUBLIC,

@@ -19,7 +19,7 @@ use rustix::fs::Uid;
 use serde_json::json;
 
 use crate::host::{
-    Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, need_root, output_of, point,
+    Host, PROGRAM, Scratch, USER, block_on, fence, fence_in, make_template, require_root, output_of, point,
     running, wait_until,
 };
 use crate::leases::{HOUR, SOON, lease, leave_leases_to_the_watchdog, release};
@@ -70,7 +70,7 @@ fn wait_until_it_counts(host: &Host, number: u8) {
 
 #[test]
 fn only_root_and_the_hosts_user_may_send_requests() {
-    need_root!();
+    require_root!();
     let scratch = Scratch::new();
     let client = Client::beside(&scratch.0.join("data"));
     let stop =
@@ -100,7 +100,7 @@ fn only_root_and_the_hosts_user_may_send_requests() {
 
 #[test]
 fn bad_values_are_refused_before_anything_runs() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let refuses = |words, edit: &dyn Fn(&mut RunConfig)| {
@@ -136,7 +136,7 @@ fn bad_values_are_refused_before_anything_runs() {
 
 #[test]
 fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence_in(1, 5), "busybox"));
     host.ok(EngineRequest::Wipe(fence_in(2, 5)));
@@ -159,7 +159,7 @@ fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
 
 #[test]
 fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, COUNTER, "");
     host.make_script(2, "exec sleep 1000", "");
@@ -212,7 +212,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
 
 #[test]
 fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
@@ -239,7 +239,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
 /// On ZFS, where a program takes the snapshot and can be held up.
 #[test]
 fn a_frozen_container_thaws_when_the_service_is_killed() {
-    need_root!();
+    require_root!();
     let mut host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
@@ -253,7 +253,7 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
 
 #[test]
 fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
@@ -305,7 +305,7 @@ fn rank_of(process: &str) -> (i32, bool) {
 
 #[test]
 fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Zfs);
     host.make_script(1, "exec sleep 1000", "");
     host.start(1);
@@ -321,7 +321,7 @@ fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
 
 #[test]
 fn an_idle_service_ends_unless_a_leased_server_runs() {
-    need_root!();
+    require_root!();
     let [mut leased, mut free] = [(); 2].map(|()| {
         let mut host = Host::new(StoreKind::Btrfs);
         host.start_engine_service(&["--until-idle"]);

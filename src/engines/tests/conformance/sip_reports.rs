@@ -8,7 +8,7 @@ use engine_protocol::session::{Frame, SIP_REPORT_ADDRESS, SessionRequest, SipRep
 use log_format::event::StoreKind;
 use log_format::ids::VpsId;
 
-use crate::host::{Host, fence, make_template, need_root, vps, wait_until};
+use crate::host::{Host, fence, make_template, require_root, vps, wait_until};
 use crate::session::Session;
 
 /// The next report of a session: its server and its datagram.
@@ -46,7 +46,7 @@ fn report(network: &File, datagrams: &[&[u8]]) {
 
 #[test]
 fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for number in [2, 3] {
         host.ok(make_template(fence(number), "busybox"));

@@ -11,7 +11,7 @@ use engines::Client;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, fence, need_root, output_of, point, vps, wait_until,
+    Host, POOL, PROGRAM, Scratch, WORKSPACE, block_on, fence, require_root, output_of, point, vps, wait_until,
 };
 use crate::sip_reports::next_report;
 
@@ -186,7 +186,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
 #[test]
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn asterisk_is_a_telephone_system_with_voicemail() {
-    need_root!();
+    require_root!();
     let host = try_telephone_system("asterisk");
     // No name server answers here, and Asterisk's start must not wait for one.
     host.shell(2, "getent ahostsv6 pbx2 && grep '^hosts:.*myhostname.*dns' /etc/nsswitch.conf");
@@ -205,7 +205,7 @@ fn asterisk_is_a_telephone_system_with_voicemail() {
 #[test]
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn kamailio_is_a_telephone_system() {
-    need_root!();
+    require_root!();
     let host = try_telephone_system("kamailio");
     assert_root_signs_in_with_a_key_only(&host);
     assert_new_addresses_and_clones_work(&host, "kamailio");
@@ -214,7 +214,7 @@ fn kamailio_is_a_telephone_system() {
 #[test]
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn debian_has_the_basics_and_runs_sshd_only_with_a_key() {
-    need_root!();
+    require_root!();
     let host = host_with("debian");
     boot(&host, 2);
     assert_root_signs_in_with_a_key_only(&host);
@@ -233,7 +233,7 @@ fn debian_has_the_basics_and_runs_sshd_only_with_a_key() {
 
 #[test]
 fn a_setup_that_does_not_suit_its_template_is_refused_before_any_download() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     for (template, accounts, words) in [
         ("asterisk", Vec::new(), "'asterisk' needs 1 to 1000 accounts"),

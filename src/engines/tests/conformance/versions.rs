@@ -8,7 +8,7 @@ use engines::Client;
 use log_format::event::{EngineKind, StoreKind};
 use serde_json::json;
 
-use crate::host::{Host, Scratch, block_on, fence, need_root};
+use crate::host::{Host, Scratch, block_on, fence, require_root};
 
 /// A start of a plain server, as a host of 0.3.0 writes it.
 fn plain_start() -> serde_json::Value {
@@ -37,7 +37,7 @@ fn a_service_that_cannot_read_a_request_is_to_be_restarted() {
 
 #[test]
 fn the_service_reports_its_version_and_refuses_a_member_that_it_does_not_know() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Qcow2);
     assert_eq!(host.ok(EngineRequest::Version), EngineResponse::Version(VERSION));
     let folder = std::fs::File::open(host.client.directory()).unwrap();

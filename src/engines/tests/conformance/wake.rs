@@ -9,7 +9,7 @@ use std::time::Duration;
 use engine_protocol::{DeadConnection, EngineRequest, HiddenResets, RunConfig};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
-use crate::host::{Host, fence, mac, make_template, need_root, vps, wait_until};
+use crate::host::{Host, fence, mac, make_template, require_root, vps, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 
 fn wake(definition: &RunConfig, own: SocketAddr, peer: SocketAddr) -> EngineRequest {
@@ -61,7 +61,7 @@ pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
 
 #[test]
 fn a_peer_notices_a_restart_only_when_it_is_woken() {
-    need_root!();
+    require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(fence(1), "busybox"));
     let definition = in_mode(&host, 1, AddressFilter::On);

@@ -118,7 +118,7 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let PostSiteTakeover { vps, all, source_is_off, point } = call.json().await?;
     call.catch_up_with_log().await;
-    call.rights()?.need(Privilege::VpsTakeoverForce)?;
+    call.rights()?.require(Privilege::VpsTakeoverForce)?;
     let chosen = choose_of_source(&PostSiteServers { vps, all, to: None }, &call, "takeover")?;
     if !source_is_off {
         let advice = "confirm that the servers do not run at the source, or else each runs twice";

@@ -116,7 +116,7 @@ impl Rules<'_> {
         due.iter().min_by_key(|(at, _)| at).into_iter().chain(due.get(turn)).find_map(|(_, backup)| {
             let place =
                 self.place_for_copy_of(backup, Needs { nics: &[], ..Needs::of(&backup.profile) }).ok()?;
-            self.need_memory(place.host, backup.profile.memory_bytes, 0).ok()?;
+            self.require_memory(place.host, backup.profile.memory_bytes, 0).ok()?;
             let is_free =
                 self.compute.has_time_for_restore_test(place.host, now) && !self.compute.is_nearly_full(&place);
             is_free.then(|| self.start_test_boot(backup).ok())?

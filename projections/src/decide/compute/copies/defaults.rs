@@ -63,10 +63,10 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn check_backup_to(&self, backup: &BackupTarget) -> Result<(), Refused> {
-        backup.dataset().map_or(Ok(()), |name| self.need_open_dataset("backup", name))
+        backup.dataset().map_or(Ok(()), |name| self.require_open_dataset("backup", name))
     }
 
-    pub(super) fn need_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
+    pub(super) fn require_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
         let advice = "is no dataset; `palisade backup dataset list` shows them";
         let is_opening = self.repository(name).is_some_and(|state| !state.is_open);
         self.dataset(name)
@@ -116,8 +116,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_defaults(&self, change: &DefaultsChange) -> Decided {
-        self.rights.need(Privilege::ReplicationEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::ReplicationEdit)?;
+        self.require_all_partitions()?;
         self.compute.check_defaults(change)?;
         let defaults = self.compute.defaults_after(change);
         Ok(Vec::from_iter(

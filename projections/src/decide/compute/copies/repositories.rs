@@ -276,7 +276,7 @@ impl Rules<'_> {
         dataset: Dataset,
         repository: Repository,
     ) -> Decided {
-        self.rights.need(Privilege::ReplicationEdit)?;
+        self.rights.require(Privilege::ReplicationEdit)?;
         let name = &dataset.name;
         let before =
             self.compute.repository(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
@@ -293,11 +293,11 @@ impl Rules<'_> {
 
     /// Adds the events that define a repository and start the job that opens it.
     fn open_repository(&self, mut events: Vec<Event>, dataset: &Dataset, repository: Repository) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::StorageEdit)?;
+        self.require_all_partitions()?;
         if repository.keeps_state {
             // The state has the keys to every user's password and second factor.
-            self.rights.need(Privilege::HostMembers)?;
+            self.rights.require(Privilege::HostMembers)?;
         }
         check_repository_location(&repository.location)?;
         let is_same = |(name, other): &(&String, &RepositoryState)| {
@@ -314,7 +314,7 @@ impl Rules<'_> {
 
     /// Removes a dataset with a repository. Its backups stay there, and a new dataset finds them.
     pub(super) fn remove_repository(&self, name: &str, with_backups: bool) -> Decided {
-        self.need_all_partitions()?;
+        self.require_all_partitions()?;
         if self.compute.is_repository_busy(name) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }

@@ -111,8 +111,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn check_repository(&self, name: &str) -> Decided {
-        self.rights.need(Privilege::ReplicationEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::ReplicationEdit)?;
+        self.require_all_partitions()?;
         if self.compute.dataset(name).is_some() && self.compute.repository(name).is_none() {
             let detail =
                 format!("{name} has its backups in a pool; `palisade backup check SERVER` boots one");

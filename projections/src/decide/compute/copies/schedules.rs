@@ -23,18 +23,18 @@ pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
 pub(in crate::decide::compute) const MAX_KEPT_POINTS: u32 = 64;
 
 impl<'a> Rules<'a> {
-    fn need_replication_privilege(&self) -> Result<(), Refused> {
-        self.rights.need(Privilege::ReplicationEdit)
+    fn require_replication_privilege(&self) -> Result<(), Refused> {
+        self.rights.require(Privilege::ReplicationEdit)
     }
 
     pub(in crate::decide::compute) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
-        self.need_replication_privilege()?;
+        self.require_replication_privilege()?;
         let plan = self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
-        self.need_all_selected(&plan.schedule.selection).map(|()| plan)
+        self.require_all_selected(&plan.schedule.selection).map(|()| plan)
     }
 
     /// Refuses a caller who does not reach every server that a schedule copies.
-    fn need_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
+    fn require_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
         let reaches_all = match selection {
             Selection::All => self.rights.reaches_all(),
             Selection::Partition(partition) => self.rights.reaches(partition),
@@ -91,13 +91,13 @@ impl<'a> Rules<'a> {
 
     fn checked_schedule(&self, definition: &ScheduleDefinition) -> Result<Schedule, Refused> {
         let (mut schedule, is_new) = (definition.schedule.clone(), definition.is_new);
-        self.need_replication_privilege()?;
+        self.require_replication_privilege()?;
         if is_new {
             check_name("name", &schedule.name)?;
         }
         let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
         if is_new {
-            self.need_license()?;
+            self.require_license()?;
             if self.compute.plan(&schedule.name).is_some() {
                 return Err(Refused::Exists("job", schedule.name));
             }
@@ -116,7 +116,7 @@ impl<'a> Rules<'a> {
             .clone_into(&mut schedule.time_zone);
         self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
         match &mut schedule.selection {
-            Selection::All => self.need_all_selected(&Selection::All)?,
+            Selection::All => self.require_all_selected(&Selection::All)?,
             Selection::Partition(partition) => self.check_partition(partition)?,
             Selection::Listed(servers) => {
                 servers.sort();
@@ -162,7 +162,7 @@ impl<'a> Rules<'a> {
                 self.target_site(site).map(drop)
             }
             (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
-                self.compute.need_open_dataset("dataset", name)
+                self.compute.require_open_dataset("dataset", name)
             }
             _ => Err(Refused::Conflict(
                 "target_fixed",
@@ -198,7 +198,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn add_dataset(&self, dataset: Dataset) -> Decided {
-        self.need_replication_privilege()?;
+        self.require_replication_privilege()?;
         self.check_dataset(&dataset)?;
         if self.compute.dataset(&dataset.name).is_some() {
             return Err(Refused::Exists("dataset", dataset.name));
@@ -210,14 +210,14 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn add_dataset_in_pool(&self, dataset: Dataset) -> Decided {
-        let is_local = self.need_local_pool(&dataset.place);
+        let is_local = self.require_local_pool(&dataset.place);
         self.add_dataset(dataset).and_then(|events| is_local.map(|()| events))
     }
 
     pub(in crate::decide::compute) fn change_dataset_in_pool(&self, dataset: Dataset) -> Decided {
-        self.need_replication_privilege()?;
-        self.rights.need(Privilege::StorageEdit)?;
-        self.need_all_partitions()?;
+        self.require_replication_privilege()?;
+        self.rights.require(Privilege::StorageEdit)?;
+        self.require_all_partitions()?;
         let name = &dataset.name;
         let before = self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.place != dataset.place || self.compute.repository(name).is_some() {
@@ -238,11 +238,11 @@ impl<'a> Rules<'a> {
         {
             check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
         }
-        self.need_pool(&dataset.place)
+        self.require_pool(&dataset.place)
     }
 
     pub(in crate::decide::compute) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
-        self.need_replication_privilege()?;
+        self.require_replication_privilege()?;
         self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
         let destination = Destination::Dataset(name.to_owned());
         let uses = |plan: &ScheduleState| {

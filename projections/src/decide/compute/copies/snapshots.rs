@@ -57,10 +57,10 @@ impl Rules<'_> {
         if self.compute.labels_of(id).contains(&label.as_str()) {
             return Err(Refused::Exists("snapshot", label));
         }
-        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
-        self.need_quota_for_snapshot(vps)?;
+        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
+        self.require_quota_for_snapshot(vps)?;
         self.refuse_if_busy(vps, |job| job.controls_start_and_stop() || job.has_own_epoch())?;
-        self.need_active_host(vps.place.host)?;
+        self.require_active_host(vps.place.host)?;
         self.start(Some(vps.subject()), vps.place.clone(), JobKind::Snapshot { label })
     }
 
@@ -98,10 +98,10 @@ impl Rules<'_> {
         // The server's own pool may still hold the same snapshot as the base of its next copy.
         let nearest = self.compute.point(vps.id, id, &vps.place).unwrap_or(point);
         let from = if is_in_repository { &vps.place } else { &nearest.place };
-        self.need_active_host(vps.place.host)?;
-        self.need_active_host(from.host)?;
+        self.require_active_host(vps.place.host)?;
+        self.require_active_host(from.host)?;
         let label = self.label_for_replaced_data(vps, "before-rollback-")?;
-        self.need_quota_for_snapshot(vps)?;
+        self.require_quota_for_snapshot(vps)?;
         let mut events = self.end_jobs_or_refuse(vps, |job| job.run().is_some())?;
         let work = JobKind::Rollback { point: id, from: from.clone(), label };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
@@ -114,14 +114,14 @@ impl Rules<'_> {
         vps: &Vps,
         prefix: &str,
     ) -> Result<String, Refused> {
-        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
+        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS_AFTER_ROLLBACK)?;
         let labels = self.compute.labels_of(vps.id);
         let number = labels.iter().filter_map(|label| label.strip_prefix(prefix)?.parse::<u32>().ok());
         let label = format!("{prefix}{}", u64::from(number.max().unwrap_or(0)) + 1);
         if labels.contains(&label.as_str()) { Err(Refused::Exists("snapshot", label)) } else { Ok(label) }
     }
 
-    pub(in crate::decide::compute) fn need_room_for_snapshot(
+    pub(in crate::decide::compute) fn require_room_for_snapshot(
         &self,
         vps: &Vps,
         most: usize,

@@ -46,12 +46,12 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
         let RetentionChange { partition, message_days, summary_days, size_bytes } = change;
         let limit = if let Some(partition) = &partition {
-            self.rights.need_in(partition, Privilege::VpsEdit)?;
+            self.rights.require_in(partition, Privilege::VpsEdit)?;
             self.check_partition(partition)?;
             self.compute.call_retention(None)
         } else {
-            self.rights.need(Privilege::SettingsEdit)?;
-            self.need_all_partitions()?;
+            self.rights.require(Privilege::SettingsEdit)?;
+            self.require_all_partitions()?;
             CallRetention::LONGEST
         };
         if let Some(bytes) = size_bytes.filter(|bytes| partition.is_some() || *bytes < MIN_BYTES) {
@@ -91,7 +91,7 @@ impl Rules<'_> {
         let mut events = Vec::new();
         for system in systems {
             for (system, partition) in self.owners_of_calls(*system)? {
-                self.rights.need_in(&partition, Privilege::CallsRead)?;
+                self.rights.require_in(&partition, Privilege::CallsRead)?;
                 events.push(CallsRead { system, partition, has_messages }.into());
             }
         }

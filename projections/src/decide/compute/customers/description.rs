@@ -73,8 +73,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(super) fn describe(&self, partition: String, change: DescriptionChange) -> Decided {
-        self.rights.need(Privilege::PartitionEdit)?;
-        self.need_customer(&partition, Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::PartitionEdit)?;
+        self.require_customer(&partition, Privilege::PartitionEdit)?;
         change.check()?;
         let before = self.compute.description_of(&partition).cloned().unwrap_or_default();
         let before = PartitionDescribed { partition, ..before };

@@ -85,7 +85,7 @@ impl Rules<'_> {
     /// A customer works without the offer and the copies. So what the caller may not give is left
     /// out, and does not refuse him.
     pub(super) fn equip_first_server(&self, partition: &str, wants_copies: bool) -> Decided {
-        self.need_customer(partition, Privilege::PartitionEdit)?;
+        self.require_customer(partition, Privilege::PartitionEdit)?;
         let Some(vps) = self.compute.servers().find(|vps| vps.profile.partition == partition) else {
             return Ok(Vec::new());
         };

@@ -191,25 +191,25 @@ impl Rules<'_> {
     }
 
     /// Refuses a partition that is no customer's, or in which the caller lacks a privilege.
-    pub(super) fn need_customer(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
+    pub(super) fn require_customer(&self, partition: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.model.accounts.has_partition(partition) {
             return Err(Refused::NotFound("customer", partition.to_owned()));
         }
-        self.rights.need_in(partition, privilege)?;
+        self.rights.require_in(partition, privilege)?;
         if partition == SYSTEM {
             return Err(Refused::invalid("partition", SYSTEM, "is the provider's; name a customer"));
         }
         Ok(())
     }
 
-    pub(super) fn need_to_manage(&self, partition: &str) -> Result<(), Refused> {
-        self.rights.need(Privilege::PartitionEdit)?;
-        self.need_customer(partition, Privilege::PartitionEdit)
+    pub(super) fn require_right_to_manage(&self, partition: &str) -> Result<(), Refused> {
+        self.rights.require(Privilege::PartitionEdit)?;
+        self.require_customer(partition, Privilege::PartitionEdit)
     }
 
     /// Without a reason this is the first step of a removal.
     pub(super) fn suspend(&self, partition: String, reason: Option<String>) -> Decided {
-        self.need_to_manage(&partition)?;
+        self.require_right_to_manage(&partition)?;
         reason.iter().try_for_each(|reason| check_text("reason", reason))?;
         let before = self.model.accounts.suspension(&partition);
         let is_removed = reason.is_none() || before.is_some_and(|before| before.is_removed);
@@ -254,7 +254,7 @@ impl Rules<'_> {
     }
 
     fn resume(&self, partition: String) -> Decided {
-        self.need_to_manage(&partition)?;
+        self.require_right_to_manage(&partition)?;
         let Some(suspension) = self.model.accounts.suspension(&partition) else { return Ok(Vec::new()) };
         let may_start = |vps: &&Vps| {
             vps.profile.partition == partition
@@ -294,8 +294,8 @@ impl Rules<'_> {
         partition.filter(|partition| self.model.accounts.suspension(partition).is_some())
     }
 
-    pub(in crate::decide::compute) fn need_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
-        if self.rights.need(Privilege::PartitionEdit).is_err() {
+    pub(in crate::decide::compute) fn require_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
+        if self.rights.require(Privilege::PartitionEdit).is_err() {
             return Err(Refused::Forbidden(
                 "only the provider moves a server to another customer".to_owned(),
             ));
@@ -323,7 +323,7 @@ impl Rules<'_> {
 
     fn give_server(&self, partition: String, id: VpsId) -> Decided {
         let vps = self.vps(id, Privilege::VpsEdit)?;
-        self.need_right_to_hand_over(&partition)?;
+        self.require_right_to_hand_over(&partition)?;
         if vps.profile.partition == partition {
             return Ok(Vec::new());
         }

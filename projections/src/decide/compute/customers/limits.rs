@@ -97,8 +97,8 @@ impl Compute {
 
 impl Rules<'_> {
     pub(super) fn set_limits(&self, partition: String, limits: Vec<VpsOption>) -> Decided {
-        self.rights.need(Privilege::PartitionEdit)?;
-        self.need_customer(&partition, Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::PartitionEdit)?;
+        self.require_customer(&partition, Privilege::PartitionEdit)?;
         if !self.is_provider() || !limits.iter().all(Limits::covers) {
             return Err(Refused::Forbidden("only the provider sets the limits of a customer".to_owned()));
         }

@@ -54,7 +54,7 @@ impl Compute {
 impl Rules<'_> {
     /// Addresses that are not blocked are left out, unless none is.
     pub(super) fn unblock_for(&self, partition: &str, sources: Vec<IpAddr>) -> Decided {
-        self.need_customer(partition, Privilege::SipBlock)?;
+        self.require_customer(partition, Privilege::SipBlock)?;
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
         let decided = sources.iter().map(|source| self.unblock_one(partition, *source));
         let events = decided.collect::<Result<Vec<_>, _>>()?.concat();
@@ -135,7 +135,7 @@ impl Rules<'_> {
         networks: Vec<IpNet>,
         (seconds, note): (Option<u64>, Text),
     ) -> Decided {
-        self.need_customer(partition, Privilege::SipLists)?;
+        self.require_customer(partition, Privilege::SipLists)?;
         let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
         networks.iter().try_for_each(|network| check_network(list, network))?;
         if let Some(seconds) = seconds.filter(|seconds| !(1..=MAX_BLOCK_SECONDS).contains(seconds)) {
@@ -171,7 +171,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn delist_for(&self, partition: &str, list: AddressList, networks: Vec<IpNet>) -> Decided {
-        self.need_customer(partition, Privilege::SipLists)?;
+        self.require_customer(partition, Privilege::SipLists)?;
         let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
         let delisted = |network: IpNet| {
             let mut entries = self.compute.lists_of(partition).entries(self.now.log);
@@ -184,7 +184,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn set_countries_for(&self, partition: &str, mut geo: GeoProtection) -> Decided {
-        self.need_customer(partition, Privilege::SipLists)?;
+        self.require_customer(partition, Privilege::SipLists)?;
         geo.countries.sort();
         geo.countries.dedup();
         if let Some(extra) = geo.countries.get(MAX_COUNTRIES) {

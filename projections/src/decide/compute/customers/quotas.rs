@@ -139,7 +139,7 @@ impl Rules<'_> {
         partition: String,
         wanted: Vec<(Resource, Option<u64>)>,
     ) -> Decided {
-        self.rights.need(Privilege::PartitionEdit)?;
+        self.rights.require(Privilege::PartitionEdit)?;
         if !self.is_provider() {
             return Err(Refused::Forbidden("only the provider sets quotas".to_owned()));
         }

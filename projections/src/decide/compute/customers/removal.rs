@@ -46,17 +46,17 @@ pub(in crate::decide) fn keep_partition(
 }
 
 impl<'a> Rules<'a> {
-    fn need_all_of_a_customer(&self) -> Result<(), Refused> {
+    fn require_all_of_a_customer(&self) -> Result<(), Refused> {
         use Privilege::{
             PartitionEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, VpsEdit,
         };
         let needed = [PartitionEdit, VpsEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
-        needed.into_iter().try_for_each(|privilege| self.rights.need(privilege))
+        needed.into_iter().try_for_each(|privilege| self.rights.require(privilege))
     }
 
     pub(super) fn begin_removal(&self, partition: String, is_purged: bool) -> Decided {
-        self.need_to_manage(&partition)?;
-        self.need_all_of_a_customer()?;
+        self.require_right_to_manage(&partition)?;
+        self.require_all_of_a_customer()?;
         let mut sources = self.compute.sites().filter_map(|state| state.site.policy());
         if sources.any(|customer_limits| customer_limits.partition == partition) {
             return Err(Refused::InUse(partition, "sites"));
@@ -118,8 +118,8 @@ impl<'a> Rules<'a> {
     }
 
     fn removed_customer(&self, name: &str, removed_at: Timestamp) -> Result<&'a KeptCustomer, Refused> {
-        self.need_all_of_a_customer()?;
-        self.need_all_partitions()?;
+        self.require_all_of_a_customer()?;
+        self.require_all_partitions()?;
         let is_meant = |own: &&KeptCustomer| {
             own.name == name && own.removed_at == removed_at && own.stage != CustomerStage::Purging
         };

@@ -34,7 +34,7 @@ impl Compute {
 
 impl Rules<'_> {
     /// Refuses a customer's task beyond his share. The fuller the cluster, the smaller that is.
-    pub(in crate::decide::compute) fn need_share_of_tasks(
+    pub(in crate::decide::compute) fn require_share_of_tasks(
         &self,
         subject: Option<&Subject>,
     ) -> Result<(), Refused> {
@@ -88,6 +88,6 @@ impl Rules<'_> {
         let there = self.compute.charged_restore_tests().filter(|(job, _)| job.at.host == place.host);
         let memory =
             there.map(|(_, spec)| spec.memory_bytes).fold(point.profile.memory_bytes, u64::saturating_add);
-        self.need_memory(place.host, memory, 0)
+        self.require_memory(place.host, memory, 0)
     }
 }

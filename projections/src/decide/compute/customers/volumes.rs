@@ -176,7 +176,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a customer's snapshot if his quota has no room at all. Its size is known only later.
-    pub(in crate::decide::compute) fn need_quota_for_snapshot(&self, vps: &Vps) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_quota_for_snapshot(&self, vps: &Vps) -> Result<(), Refused> {
         let partition = &vps.profile.partition;
         let quota = self.compute.quota(partition, Resource::Disk).filter(|_| !self.is_provider());
         match quota.filter(|quota| *quota <= self.compute.used_by_servers(partition, Resource::Disk)) {

@@ -153,7 +153,7 @@ fn is_move_of_drain(job: &Job, host: HostId, is_draining: bool) -> bool {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn drain(&self, host: HostId, deadline_seconds: u32) -> Decided {
         self.check_drain(host, deadline_seconds)?;
-        self.need_active_host(host)?;
+        self.require_active_host(host)?;
         Ok(self.drain_events(DrainSet { host, is_draining: true, deadline_seconds }))
     }
 
@@ -166,7 +166,7 @@ impl Rules<'_> {
     }
 
     fn check_drain(&self, host: HostId, deadline_seconds: u32) -> Result<(), Refused> {
-        self.rights.need(Privilege::VpsTakeover)?;
+        self.rights.require(Privilege::VpsTakeover)?;
         allow(
             self.rights.reaches_all(),
             "a drain moves servers of all customers; ask an administrator of all",

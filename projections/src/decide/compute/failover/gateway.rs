@@ -219,7 +219,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_fence(&self, name: &str, fence: NetworkFence) -> Decided {
         let (network, compute) = (self.network(name)?, self.compute);
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider chooses how a network is fenced")?;
         if fence == NetworkFence::Gateway
             && compute.is_own(network).is_some()

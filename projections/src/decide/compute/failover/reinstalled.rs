@@ -139,7 +139,7 @@ const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
 impl Rules<'_> {
     /// Makes data left behind of a volume whose server lives on another host.
     pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: VpsId) -> Decided {
-        self.need_adopted_pool(place)?;
+        self.require_adopted_pool(place)?;
         let vps = self.compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         if self.compute.knows_volume_at(id, place.host) || self.compute.is_shared(place) {
             return Ok(Vec::new());

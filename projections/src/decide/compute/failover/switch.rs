@@ -21,8 +21,8 @@ impl<'a> Rules<'a> {
                 format!("{} has never had another host; use `palisade server move`", vps.profile.name);
             Refused::Conflict("never_moved", detail)
         })?;
-        self.need_another_host(vps, to)?;
-        self.need_active_host(vps.place.host)?;
+        self.require_another_host(vps, to)?;
+        self.require_active_host(vps.place.host)?;
         let needs = self.compute.in_like_pool(vps, Needs::with_capacity(&vps.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let in_pools =
@@ -51,7 +51,7 @@ impl<'a> Rules<'a> {
         if *to == vps.place {
             return refuse(format!("has {name} already; choose another pool or host"));
         }
-        self.need_active_host(vps.place.host).and_then(|()| self.need_pool(to))?;
+        self.require_active_host(vps.place.host).and_then(|()| self.require_pool(to))?;
         let store = self.compute.pool(to).map(|pool| pool.kind.inner(vps.profile.engine));
         if let Some(own) = self.compute.store_of(vps).filter(|own| Some(*own) != store) {
             let own = own.name();
@@ -63,7 +63,7 @@ impl<'a> Rules<'a> {
         let must_fit = (!is_booked).then_some(&vps.profile);
         let to =
             self.place_on(to.host, Needs { pool: Some(&to.pool), must_fit, ..Needs::of(&vps.profile) })?;
-        self.need_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
+        self.require_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
     }
 
     fn start_move(&self, vps: &Vps, to: PoolRef) -> Decided {
@@ -86,9 +86,9 @@ impl<'a> Rules<'a> {
         check_text("reason", &reason)?;
         self.refuse_if_at_site(vps)?;
         if is_forced {
-            self.rights.need(Privilege::VpsTakeoverForce)?;
+            self.rights.require(Privilege::VpsTakeoverForce)?;
         }
-        self.need_another_host(vps, to)?;
+        self.require_another_host(vps, to)?;
         let is_point_named = point.is_some();
         // A server in a shared pool goes back to a recovery point only if a person names that.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
@@ -165,7 +165,7 @@ impl<'a> Rules<'a> {
         )
     }
 
-    fn need_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
+    fn require_another_host(&self, vps: &Vps, to: HostId) -> Result<(), Refused> {
         let advice = format!("is the host of {} already; choose another one", vps.profile.name);
         if to == vps.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
     }
@@ -190,7 +190,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn restore_test(&self, point: RecoveryPointId) -> Decided {
         let point = self.point(point)?;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         self.start_test_boot(point)
     }
 
@@ -202,7 +202,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
-        self.rights.need(Privilege::ReplicationEdit)?;
+        self.rights.require(Privilege::ReplicationEdit)?;
         if self.compute.is_left_to_others(point) {
             let detail =
                 "this cluster removes nothing from that repository; run `restic forget` where it is pruned";

@@ -91,7 +91,7 @@ impl Rules<'_> {
         match asked {
             BatchCommand::Cancel(batch) => self.cancel_batch(batch),
             BatchCommand::Order(work, _) if work.action == BatchAction::Update => {
-                self.rights.need(privilege_for(work.action))?;
+                self.rights.require(privilege_for(work.action))?;
                 self.check_batch_work(work)?;
                 Err(Refused::invalid(
                     "action",
@@ -147,13 +147,13 @@ impl Rules<'_> {
             return Err(Refused::invalid("when_idle", action.name(), "cuts no call; leave when_idle out"));
         }
         check_range("deadline_seconds", idle_seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
-        to.map_or(Ok(()), |host| self.need_active_host(host))
+        to.map_or(Ok(()), |host| self.require_active_host(host))
     }
 
     fn cancel_batch(&self, id: BatchId) -> Decided {
         let batch = self.compute.batch(id).filter(|batch| batch.is_shown_to(&self.rights));
         let batch = batch.ok_or_else(|| Refused::NotFound("batch", id.to_string()))?;
-        self.rights.need(privilege_for(batch.order.work.action))?;
+        self.rights.require(privilege_for(batch.order.work.action))?;
         Ok(Vec::from_iter(batch.waiting().next().map(|_| BatchCancelled { batch: id }.into())))
     }
 
@@ -236,7 +236,7 @@ impl Rules<'_> {
         if work.to == Some(vps.place.host) {
             return Ok(Vec::new());
         }
-        self.need_active_host(vps.place.host)?;
+        self.require_active_host(vps.place.host)?;
         let to = work.to.or_else(|| self.compute.best_other_host(vps)).ok_or_else(|| {
             let detail = format!("no other host can take {}; see `palisade capacity show`", vps.profile.name);
             Refused::Conflict("no_capacity", detail)

@@ -30,7 +30,7 @@ impl Rules<'_> {
         let job =
             self.compute.job(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
         let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
-        self.rights.need(match job.work {
+        self.rights.require(match job.work {
             JobKind::Move { .. } | JobKind::Takeover { .. } => Privilege::VpsTakeover,
             JobKind::Copy { .. } => Privilege::ReplicationEdit,
             JobKind::Create { .. }

@@ -78,7 +78,7 @@ impl Rules<'_> {
         }
         let grace_seconds = grace.map_or(Ok(vps.profile.grace_seconds), checked_grace)?;
         self.refuse_if_busy(vps, |job| job.has_own_epoch() || job.awaits_idle())?;
-        self.need_active_host(vps.place.host)?;
+        self.require_active_host(vps.place.host)?;
         self.start(Some(vps.subject()), vps.place.clone(), JobKind::Stop { grace_seconds })
     }
 

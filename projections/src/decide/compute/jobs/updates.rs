@@ -192,7 +192,7 @@ impl Rules<'_> {
         check_range("timeout_seconds", command.timeout_seconds, 1, MAX_TIMEOUT_SECONDS)?;
         let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(idle_seconds) };
         let mut events = self.order_batch(work, servers)?;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         check_access(&access_of(&command))?;
         events.push(UpdateDefined { batch: self.new_batch_id(), command }.into());
         Ok(events)
@@ -211,9 +211,9 @@ impl Rules<'_> {
                 format!("{} {why}, and was left as it is", vps.profile.name),
             ));
         }
-        self.need_active_host(vps.place.host)?;
-        self.need_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
-        self.need_quota_for_snapshot(vps)?;
+        self.require_active_host(vps.place.host)?;
+        self.require_room_for_snapshot(vps, MAX_SNAPSHOTS)?;
+        self.require_quota_for_snapshot(vps)?;
         let label = self.label_for_replaced_data(vps, "before-update-")?;
         let work = JobKind::Update { batch: batch.order.batch, label };
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), work)?);
@@ -317,7 +317,7 @@ impl Rules<'_> {
         }
         // A takeover may be on its way, or the host may come back.
         self.refuse_if_busy(vps, |job| job.run().is_none()).ok()?;
-        self.need_active_host(vps.place.host).ok()?;
+        self.require_active_host(vps.place.host).ok()?;
         let sequel = match self.compute.snapshot_before(job) {
             Some(point) if point.place == vps.place || self.compute.is_shared(&vps.place) => {
                 match self.roll_back(point.id) {

@@ -90,7 +90,7 @@ impl<'a> Rules<'a> {
         let network = network.ok_or_else(|| {
             Refused::invalid("network", "", "is missing; add one with `palisade network add`")
         })?;
-        self.need_bridge(network, vps.place.host).map(|()| network)
+        self.require_bridge(network, vps.place.host).map(|()| network)
     }
 
     fn address_change_events(&self, vps: &Vps, after: VpsSpec) -> Vec<Event> {

@@ -93,7 +93,7 @@ impl<'a> Rules<'a> {
         policy: NetworkPolicy,
         routing: NewRouting,
     ) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         let VpsNetwork { name, partition, range, bridge, .. } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
         self.check_partition(partition)?;
@@ -148,7 +148,7 @@ impl<'a> Rules<'a> {
         policy: PolicyChange,
     ) -> Decided {
         let before = self.network(name)?;
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         let network =
             VpsNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
         let present = self.compute.services_of(before);
@@ -200,7 +200,7 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
         let VpsNetwork { name, range, .. } = self.network(name)?.clone();
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         if self.compute.servers().any(|vps| vps.profile.addresses().any(|own| own.network == name)) {
             return Err(Refused::InUse(name, "virtual servers"));
         }

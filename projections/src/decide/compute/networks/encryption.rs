@@ -158,7 +158,7 @@ impl Rules<'_> {
         encrypt: Option<Encrypt>,
         rotates: bool,
     ) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider changes the encryption of the tunnels")?;
         let before = self.compute.routes.encryption;
         let mut set = EncryptionSet { encrypt: encrypt.unwrap_or(before.encrypt), ..before };
@@ -178,7 +178,7 @@ impl Rules<'_> {
         is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
     }
 
-    pub(in crate::decide::compute) fn need_encrypted_tunnels(
+    pub(in crate::decide::compute) fn require_encrypted_tunnels(
         &self,
         host: HostId,
         nics: &[Nic],

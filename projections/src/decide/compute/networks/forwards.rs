@@ -67,7 +67,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let vps = self.vps_for_forwards(id)?;
         let (name, known) = (&vps.profile.name, self.compute.forwards_of(id));
-        self.need_inside_address(vps)?;
+        self.require_inside_address(vps)?;
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
                 let advice = format!(
@@ -94,7 +94,7 @@ impl<'a> Rules<'a> {
         let vps = self.vps_for_forwards(id)?;
         let own = vps.forwards().or(vps.lost.forwards.as_ref());
         let own = own.ok_or_else(|| Refused::NotFound("forward of", vps.profile.name.clone()))?;
-        self.need_inside_address(vps)?;
+        self.require_inside_address(vps)?;
         let at = at.map_or_else(|| self.address_of_host(vps.place.host), Ok)?;
         if vps.forwards().is_some_and(|known| known.outside.address == at) {
             return Ok(Vec::new());
@@ -108,7 +108,7 @@ impl<'a> Rules<'a> {
         own.outside.forwards.iter().map(set).collect()
     }
 
-    fn need_inside_address(&self, vps: &Vps) -> Result<(), Refused> {
+    fn require_inside_address(&self, vps: &Vps) -> Result<(), Refused> {
         let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
                       see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
         self.compute

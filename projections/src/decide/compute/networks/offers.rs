@@ -71,7 +71,7 @@ impl<'a> Rules<'a> {
 
     fn network_to_offer(&self, name: &str) -> Result<&'a VpsNetwork, Refused> {
         let network = self.network(name)?;
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         if network.partition != SYSTEM {
             let advice = "belongs to a customer; only networks of the provider are offered";
             return Err(Refused::invalid("offer", &network.name, advice));

@@ -85,7 +85,7 @@ impl Rules<'_> {
     }
 
     /// Refuses an event that gives a server an address which has yet to be probed.
-    pub(in crate::decide::compute) fn need_probes_for(&self, event: &Event) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_probes_for(&self, event: &Event) -> Result<(), Refused> {
         let Event::Compute(event) = event else { return Ok(()) };
         let (host, before, after) = if let ComputeEvent::VpsAdded(added) = &**event {
             (added.place.host, None, &added.profile)

@@ -88,7 +88,7 @@ impl Compute {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn set_reach(&self, name: &str, reaches: Vec<Opening>) -> Decided {
         let network = self.network(name)?;
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider opens the hosts and private networks")?;
         let reaches = Vec::from_iter(BTreeSet::from_iter(reaches));
         if let Some(extra) = reaches.get(Opening::MAX) {

@@ -127,7 +127,7 @@ impl Rules<'_> {
         on_move: Option<Option<String>>,
     ) -> Decided {
         let (network, compute) = (self.network(name)?, self.compute);
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider changes how addresses follow their servers")?;
         let is_own = compute.is_own(network) == Some(true);
         if let Some(Some(hook)) = &on_move {

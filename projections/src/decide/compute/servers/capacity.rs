@@ -126,7 +126,7 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn set_overbooking(&self, memory_percent: u32) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         check_range("memory_percent", memory_percent, MEMORY_PERCENT_RANGE.0, MEMORY_PERCENT_RANGE.1)?;
         let is_new = memory_percent != self.compute.memory_percent();
         Ok(Vec::from_iter(is_new.then(|| OverbookingSet { memory_percent }.into())))
@@ -134,8 +134,8 @@ impl Rules<'_> {
 
     /// Refuses a further server for which the host lacks memory, or the pool room. A host that has
     /// not reported its capacity takes every server.
-    pub(super) fn need_capacity(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
-        self.need_memory(place.host, spec.memory_bytes, 0)?;
+    pub(super) fn require_capacity(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
+        self.require_memory(place.host, spec.memory_bytes, 0)?;
         self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
             let [free, total] = [room.free_bytes, room.total_bytes].map(bytes_in_words);
             Err(self.no_room_error(place, &format!("has {free} free of {total}")))
@@ -163,7 +163,7 @@ impl Rules<'_> {
     }
 
     /// Refuses to raise a server's memory from `had` to `bytes` if its host lacks that much.
-    pub(in crate::decide::compute) fn need_memory(
+    pub(in crate::decide::compute) fn require_memory(
         &self,
         host: HostId,
         bytes: u64,

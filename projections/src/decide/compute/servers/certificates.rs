@@ -87,7 +87,7 @@ impl<'a> Rules<'a> {
         };
         match asked {
             CertificateCommand::SetAccount(set) => {
-                self.need_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
+                self.require_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
             }
             CertificateCommand::GiveNames(partition, names) => self.give_names(partition, &names),
             CertificateCommand::Add(name, vps) => self.add_certificate(plain_dns_name(&name), vps),
@@ -127,12 +127,12 @@ impl<'a> Rules<'a> {
     }
 
     /// The account can prove the names of all customers.
-    fn need_all_names(&self) -> Result<(), Refused> {
-        self.rights.need(Privilege::SettingsEdit).and_then(|()| self.need_all_partitions())
+    fn require_all_names(&self) -> Result<(), Refused> {
+        self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_partitions())
     }
 
     fn give_names(&self, partition: String, typed: &[String]) -> Decided {
-        self.need_all_names().and_then(|()| self.check_partition(&partition))?;
+        self.require_all_names().and_then(|()| self.check_partition(&partition))?;
         let mut names = Vec::from_iter(typed.iter().map(|name| plain_dns_name(name)));
         names.sort();
         names.dedup();
@@ -206,13 +206,13 @@ impl<'a> Rules<'a> {
         };
         let known = self.compute.certificate(&name).filter(is_seen);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         self.certificate_changed(known.server, &name, change)
     }
 
     fn certificate_changed(&self, server: Option<&'a Vps>, name: &str, change: CertificateChange) -> Decided {
         let mut is_charged = false;
-        if let Err(refusal) = self.need_all_names() {
+        if let Err(refusal) = self.require_all_names() {
             let partition = &server.ok_or(refusal)?.profile.partition;
             let advice = format!(
                 "{} is not among the names that were given to {partition}; ask your provider",

@@ -71,7 +71,7 @@ impl<'a> Rules<'a> {
             self.end_jobs_or_refuse(vps, |job| job.run().is_some() || self.waits_for_ever(job))?;
         events.extend(self.start(Some(vps.subject()), vps.place.clone(), JobKind::Delete)?);
         if !is_purged {
-            self.need_room_to_keep(vps)?;
+            self.require_room_to_keep(vps)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
             events.push(JobPlanned { job: self.new_job_id(), steps, cause: None }.into());
         }
@@ -161,7 +161,7 @@ impl<'a> Rules<'a> {
         let kept =
             self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.vps.profile.partition));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
-        self.rights.need(Privilege::VpsEdit).map(|()| kept)
+        self.rights.require(Privilege::VpsEdit).map(|()| kept)
     }
 
     /// `is_on`: whether it starts; `None`: if it was switched on.
@@ -193,7 +193,7 @@ impl<'a> Rules<'a> {
         };
         self.compute.set_apart(&mut profile, id, false);
         let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
-        self.need_room_for_server()?;
+        self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, Some(id));
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
@@ -281,7 +281,7 @@ impl<'a> Rules<'a> {
     }
 
     /// What is kept stays until its date, so a further deletion is refused when too much is kept.
-    fn need_room_to_keep(&self, vps: &Vps) -> Result<(), Refused> {
+    fn require_room_to_keep(&self, vps: &Vps) -> Result<(), Refused> {
         let partition = &vps.profile.partition;
         // The removal of a customer has promised to keep all his servers.
         if self.compute.removal_of(partition).is_some() {

@@ -115,8 +115,8 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn set_home(&self, set: HomeCountrySet) -> Decided {
-        self.rights.need(Privilege::SettingsEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::SettingsEdit)?;
+        self.require_all_partitions()?;
         set.partition.iter().try_for_each(|partition| self.check_partition(partition).map(drop))?;
         let is_news = self.compute.home_of(set.partition.as_deref()) != set.country;
         Ok(Vec::from_iter(is_news.then(|| set.into())))

@@ -19,7 +19,7 @@ impl Rules<'_> {
             // A backup can be read after its server was deleted.
             let point = Some(self.point(point)?).filter(|point| point.vps == id);
             let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
-            self.rights.need(Privilege::VpsEnter)?;
+            self.rights.require(Privilege::VpsEnter)?;
             (self.compute.subject_of(point), point.profile.engine)
         } else {
             let vps = self.vps(id, Privilege::VpsEnter)?;

@@ -84,7 +84,7 @@ impl<'a> Rules<'a> {
         &self,
         NewImage { name, source, host, pool, offer }: NewImage,
     ) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &name)?;
         check_image_source("source", &source)?;
         let being_added = self.compute.open_jobs().filter_map(Job::image_name);
@@ -154,7 +154,7 @@ impl<'a> Rules<'a> {
     }
 
     fn image_to_change(&self, name: &str) -> Result<&'a AddedImage, Refused> {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         self.compute.image_named(name).ok_or_else(|| Refused::NotFound("image", name.to_owned()))
     }
 
@@ -198,7 +198,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Refuses a new server whose added image is only on hosts that do not answer.
-    pub(super) fn need_image_on_active_host(&self, source: &Source) -> Result<(), Refused> {
+    pub(super) fn require_image_on_active_host(&self, source: &Source) -> Result<(), Refused> {
         let Source::Added(id) = source else { return Ok(()) };
         let is_in_reach =
             |added: &&AddedImage| added.places.iter().any(|at| self.silent_since(at.host).is_none());

@@ -31,7 +31,7 @@ impl<'a> Rules<'a> {
         setup: Option<SealedSetup>,
         is_anywhere: bool,
     ) -> Decided {
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         self.check_new_name(&new.name)?;
         let partition = new.partition.clone().unwrap_or_else(|| self.usual_partition().to_owned());
         self.check_partition(&partition)?;
@@ -80,7 +80,7 @@ impl<'a> Rules<'a> {
             None => self.place_on(host, needs)?,
         };
         self.check_limits_in_pool(&place, &profile.options)?;
-        self.need_image_on_active_host(&new.source)?;
+        self.require_image_on_active_host(&new.source)?;
         let may_move = may_move && !self.compute.is_shared(&place);
         let work = JobKind::Create { source: new.source, password: new.password, may_move };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
@@ -102,7 +102,7 @@ impl<'a> Rules<'a> {
         match &new.source {
             Source::Template(name) => check_name("template", name).map(|()| name.clone()),
             Source::Image(path) => {
-                self.rights.need(Privilege::StorageEdit)?;
+                self.rights.require(Privilege::StorageEdit)?;
                 check_image_source("image", path).map(|()| path.clone())
             }
             Source::Added(id) => {
@@ -144,7 +144,7 @@ impl<'a> Rules<'a> {
 
     /// Adds a server to a replication job, unless the job already selects it.
     fn add_to_replication_job(&self, name: &str, vps: &Vps) -> Decided {
-        self.rights.need(Privilege::ReplicationEdit)?;
+        self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
         let advice = "is no replication job; `palisade replication list` shows them";
         let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
@@ -166,12 +166,12 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
         let NewRestore { point, name, card, with_trunks, partition } = new;
         let point = self.point(point)?;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
         let partition = partition.unwrap_or_else(|| point.profile.partition.clone());
         if partition != point.profile.partition {
-            self.need_right_to_hand_over(&partition)?;
+            self.require_right_to_hand_over(&partition)?;
         }
         let mut then = VpsSpec { partition, ..point.profile.clone() };
         if self.compute.facts(point).is_some_and(|facts| facts.is_found) {
@@ -234,7 +234,7 @@ impl<'a> Rules<'a> {
     }
 
     fn check_new_name(&self, name: &str) -> Result<(), Refused> {
-        self.need_license()?;
+        self.require_license()?;
         self.check_name_is_free(name)
     }
 
@@ -258,7 +258,7 @@ impl<'a> Rules<'a> {
         VpsId::new(self.unique_bytes(b"vps"))
     }
 
-    pub(in crate::decide::compute) fn need_room_for_server(&self) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_room_for_server(&self) -> Result<(), Refused> {
         if MAX_SERVERS <= self.compute.servers.len() {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
@@ -272,7 +272,7 @@ impl<'a> Rules<'a> {
         is_on: bool,
         work: JobKind,
     ) -> Decided {
-        self.need_room_for_server()?;
+        self.require_room_for_server()?;
         self.compute.limit_new_disk(&mut profile, &work);
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
@@ -298,12 +298,12 @@ impl<'a> Rules<'a> {
             self.set_mac(&mut after, id, mac)?;
         }
         after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
-        self.need_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
+        self.require_memory(vps.place.host, after.memory_bytes, before.memory_bytes)?;
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.settle_tolls(vps, &mut after)?;
         if Needs::of(&after).cpu_model != Needs::of(&before).cpu_model {
-            self.need_cpu_model(vps.place.host, Needs::of(&after).cpu_model)?;
+            self.require_cpu_model(vps.place.host, Needs::of(&after).cpu_model)?;
         }
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
             return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
@@ -316,7 +316,7 @@ impl<'a> Rules<'a> {
         if let Some(rules) = change.rules {
             // An attack detected by these rules blocks its source in the whole cluster, so changing
             // them needs the cluster-wide privilege.
-            self.rights.need(Privilege::SettingsEdit)?;
+            self.rights.require(Privilege::SettingsEdit)?;
             after.rules = checked_rules(rules)?;
         }
         let state = self.compute.state_of(vps);
@@ -397,7 +397,7 @@ impl<'a> Rules<'a> {
         if !vps.is_on {
             return self.set_power(id, true, None);
         }
-        self.need_active_host(vps.place.host)?;
+        self.require_active_host(vps.place.host)?;
         if self.compute.pool_broken_since(&vps.place).is_some() {
             let (name, pool) = (&vps.profile.name, &vps.place.pool);
             let detail = format!(

@@ -45,7 +45,7 @@ impl Rules<'_> {
             self.check_safety(spec, &option)?;
             if matches!(option, VpsOption::Check(HealthCheckSetting::Command(_))) && !spec.options.contains(&option)
             {
-                self.rights.need(Privilege::VpsEnter)?;
+                self.rights.require(Privilege::VpsEnter)?;
             }
             if !self.is_provider() && self.loosens(spec, &option) {
                 let name = option.name();
@@ -79,7 +79,7 @@ impl Rules<'_> {
         if !option.is_about_safety() || !is_looser(spec, option) {
             return Ok(());
         }
-        self.rights.need(Privilege::ReplicationEdit)?;
+        self.rights.require(Privilege::ReplicationEdit)?;
         if let VpsOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
     }
 

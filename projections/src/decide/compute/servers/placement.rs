@@ -212,7 +212,7 @@ impl Rules<'_> {
         Refused::Conflict("host_not_ready", format!("host {} {why}", self.host_name(host)))
     }
 
-    pub(in crate::decide::compute) fn need_active_host(&self, host: HostId) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_active_host(&self, host: HostId) -> Result<(), Refused> {
         match self.model.host_is_active(host) {
             None => Err(Refused::NotFound("host", host.to_string())),
             Some(true) => Ok(()),
@@ -227,7 +227,7 @@ impl Rules<'_> {
         &self,
         host: HostId,
     ) -> Result<&HostCapabilities, Refused> {
-        self.need_active_host(host)?;
+        self.require_active_host(host)?;
         self.compute.capabilities_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
     }
 
@@ -254,15 +254,15 @@ impl Rules<'_> {
                 ),
             ));
         }
-        self.need_cpu_model(host, needs.cpu_model)?;
+        self.require_cpu_model(host, needs.cpu_model)?;
         let pool =
             self.compute.pool_for(host, needs).map_err(|missing| self.host_not_ready_error(host, &missing))?;
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.compute.network(&own.network));
-        networks.try_for_each(|network| self.need_bridge(network, host))?;
+        networks.try_for_each(|network| self.require_bridge(network, host))?;
         // For a takeover, calls in clear text are better than none.
         if needs.must_fit.is_some() {
-            self.need_encrypted_tunnels(host, needs.nics)?;
+            self.require_encrypted_tunnels(host, needs.nics)?;
         }
         let place = PoolRef { host, pool: pool.name.clone() };
         if let Some(obstacle) = self.compute.why_cannot_serve(&place, needs.nics) {
@@ -271,10 +271,10 @@ impl Rules<'_> {
                 format!("host {} {obstacle}", self.host_name(host)),
             ));
         }
-        needs.must_fit.map_or(Ok(()), |spec| self.need_capacity(&place, spec)).map(|()| place)
+        needs.must_fit.map_or(Ok(()), |spec| self.require_capacity(&place, spec)).map(|()| place)
     }
 
-    pub(super) fn need_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
+    pub(super) fn require_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
         let newest = self.compute.host(host).and_then(|known| known.capabilities.virtualization.below(model));
         newest.map_or(Ok(()), |newest| {
             let detail = format!(
@@ -285,7 +285,7 @@ impl Rules<'_> {
         })
     }
 
-    pub(in crate::decide::compute) fn need_bridge(
+    pub(in crate::decide::compute) fn require_bridge(
         &self,
         network: &VpsNetwork,
         host: HostId,

@@ -60,7 +60,7 @@ impl Rules<'_> {
         site: PoolSite,
     ) -> Decided {
         let place = PoolRef { host, pool };
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         match &site {
             PoolSite::Loop(bytes) => check_pool_size("loop", *bytes)?,
             PoolSite::Existing(path) => check_path("path", path)?,
@@ -88,7 +88,7 @@ impl Rules<'_> {
         &self,
         place: &PoolRef,
     ) -> Result<&HostCapabilities, Refused> {
-        self.rights.need(Privilege::StorageEdit)?;
+        self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
         let capabilities = self.capabilities_of_active_host(place.host)?;
         if self.compute.pool(place).is_some() || self.compute.open_jobs().any(|job| job.at == *place) {
@@ -101,7 +101,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a pool that is not there, or whose host does not answer.
-    pub(in crate::decide::compute) fn need_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         self.capabilities_of_active_host(place.host)?;
         if self.compute.pool(place).is_none() || self.compute.is_being_removed(place) {
             let host = self.host_name(place.host);
@@ -112,14 +112,14 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
-        self.rights.need(Privilege::StorageEdit)?;
-        self.need_pool(&place)?;
+        self.rights.require(Privilege::StorageEdit)?;
+        self.require_pool(&place)?;
         let mut events = Vec::new();
         match (&change, self.compute.use_of_pool(&place)) {
             (PoolChange::Grow(bytes), _) => check_pool_size("to", *bytes)?,
-            (PoolChange::Scrub, _) => self.need_disks_at_rest(&place)?,
+            (PoolChange::Scrub, _) => self.require_disks_at_rest(&place)?,
             (PoolChange::Replace { old, new }, _) => {
-                check_disks(old, new).and_then(|()| self.need_disks_at_rest(&place))?;
+                check_disks(old, new).and_then(|()| self.require_disks_at_rest(&place))?;
             }
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
             (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
@@ -142,7 +142,7 @@ impl Rules<'_> {
         Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
-    fn need_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
+    fn require_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
         let is_on_disks = |job: &&Job| {
             matches!(job.work, JobKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }))
                 && job.at.host == place.host

@@ -144,7 +144,7 @@ impl Compute {
 
 impl Rules<'_> {
     /// A shared pool has an image for each server, and no room for anything else.
-    pub(in crate::decide::compute) fn need_local_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_local_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         let advice = "is shared, and holds only servers; choose a local pool, or a repository for backups";
         if self.compute.is_shared(place) {
             Err(Refused::invalid("pool", &place.pool, advice))
@@ -155,7 +155,7 @@ impl Rules<'_> {
 
     /// Refuses a move into a shared pool while another host has the server's image from an earlier
     /// stay there.
-    pub(in crate::decide::compute) fn need_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
         let compute = self.compute;
         if let Some(image) = compute.inheritance(vps.id, to) {
             let (host, name) = (self.host_name(image.place.host), &vps.profile.name);

@@ -257,8 +257,8 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn set_customer_tolls(&self, mut set: PartitionTollsSet) -> Decided {
-        self.rights.need(Privilege::SettingsEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::SettingsEdit)?;
+        self.require_all_partitions()?;
         self.check_partition(&set.partition)?;
         set.always_call.0.sort();
         set.always_call.0.dedup();

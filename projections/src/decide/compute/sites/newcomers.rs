@@ -125,7 +125,7 @@ impl Rules<'_> {
             self.compute.guarded(given, self.granted_to_original(original))
         };
         if self.keeps_settings && spec.rules != OwnRules::default() {
-            self.rights.need(Privilege::SettingsEdit)?;
+            self.rights.require(Privilege::SettingsEdit)?;
         }
         Ok(spec)
     }
@@ -139,7 +139,7 @@ impl Rules<'_> {
         let named = VpsSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
         self.check_name_is_free(&named.name)?;
         if matches!(VpsOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
-            self.rights.need(Privilege::VpsEnter)?;
+            self.rights.require(Privilege::VpsEnter)?;
         }
         let old = self.admitted(&self.checked_foreign_spec(&named, &partition)?, original)?;
         let old = self.compute.with_own_networks(old);
@@ -172,7 +172,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {
         let NewImport { new, host, pool, original, with_trunks } = import;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.rights.require(Privilege::VpsEdit)?;
         let (is_on, original) = (new.is_on, original.map(|id| self.compute.own_id_of(id)));
         let (given, mut spec) = (new.spec.clone(), self.spec_of(new, original)?);
         self.refuse_second_unsized_import(&spec)?;
@@ -213,10 +213,10 @@ impl Rules<'_> {
     }
 
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
-    pub(in crate::decide::compute) fn need_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
-        self.rights.need(Privilege::StorageEdit)?;
-        self.need_all_partitions()?;
-        self.need_pool(place)
+    pub(in crate::decide::compute) fn require_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+        self.rights.require(Privilege::StorageEdit)?;
+        self.require_all_partitions()?;
+        self.require_pool(place)
     }
 
     pub(in crate::decide::compute) fn adopt_server(
@@ -226,8 +226,8 @@ impl Rules<'_> {
         epoch: Epoch,
         new: Newcomer,
     ) -> Decided {
-        self.need_adopted_pool(&place)?;
-        self.rights.need(Privilege::VpsEdit)?;
+        self.require_adopted_pool(&place)?;
+        self.rights.require(Privilege::VpsEdit)?;
         let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.vps == id);
         if self.compute.vps(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
             let name = self.compute.vps(id).map_or(&new.spec.name, |vps| &vps.profile.name);
@@ -238,7 +238,7 @@ impl Rules<'_> {
         let (given, mut profile) = (new.spec.clone(), self.spec_of(new, Some(id))?);
         self.compute.set_apart(&mut profile, id, false);
         self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
-        self.need_room_for_server()?;
+        self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
@@ -254,7 +254,7 @@ impl Rules<'_> {
         place: &PoolRef,
         mut found: Vec<FoundRecoveryPoint>,
     ) -> Decided {
-        self.need_adopted_pool(place)?;
+        self.require_adopted_pool(place)?;
         found.retain(|copy| self.compute.point(copy.vps, copy.point, place).is_none());
         let name = self.compute.adopted_dataset_name(place);
         let mut events = Vec::new();

@@ -150,14 +150,14 @@ impl Compute {
 
 impl<'a> Rules<'a> {
     /// Refuses a caller who does not reach every partition.
-    pub(in crate::decide::compute) fn need_all_partitions(&self) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_all_partitions(&self) -> Result<(), Refused> {
         allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }
 
-    fn need_to_pair(&self) -> Result<(), Refused> {
-        self.rights.need(Privilege::ReplicationEdit)?;
-        self.rights.need(Privilege::HostMembers)?;
-        self.need_all_partitions()
+    fn require_right_to_pair(&self) -> Result<(), Refused> {
+        self.rights.require(Privilege::ReplicationEdit)?;
+        self.rights.require(Privilege::HostMembers)?;
+        self.require_all_partitions()
     }
 
     fn site(&self, name: &str) -> Result<&'a Site, Refused> {
@@ -183,7 +183,7 @@ impl<'a> Rules<'a> {
 
     /// Checks the name of a site that is new, or is paired again with the same id and direction.
     fn check_site(&self, name: &str, id: PairingId, is_source: bool) -> Result<Option<&'a Site>, Refused> {
-        self.need_to_pair()?;
+        self.require_right_to_pair()?;
         check_name("name", name)?;
         let is_other =
             |site: &&Site| (site.name == name) != (site.id == id && site.policy().is_some() == is_source);
@@ -192,7 +192,7 @@ impl<'a> Rules<'a> {
         }
         let before = self.site(name).ok();
         if before.is_none() {
-            self.need_license()?;
+            self.require_license()?;
             if MAX_SITES <= self.compute.sites().count() {
                 return Err(Refused::Full("sites", MAX_SITES));
             }
@@ -260,7 +260,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn change_source(&self, name: &str, change: SourceChange) -> Decided {
-        self.need_to_pair()?;
+        self.require_right_to_pair()?;
         let (site, policy) = self.source(name)?;
         Ok(with_policy(site, changed_policy(policy.clone(), change)?))
     }
@@ -271,8 +271,8 @@ impl<'a> Rules<'a> {
         theirs: &str,
         own: Option<&str>,
     ) -> Decided {
-        self.rights.need(Privilege::ReplicationEdit)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::ReplicationEdit)?;
+        self.require_all_partitions()?;
         let (site, policy) = self.source(name)?;
         let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
@@ -292,7 +292,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
-        self.need_to_pair()?;
+        self.require_right_to_pair()?;
         let site = self.site(name)?;
         let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(own) | SnapshotPurpose::SentToSite(own) if own == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));

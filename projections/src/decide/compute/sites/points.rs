@@ -172,7 +172,7 @@ impl Rules<'_> {
         }
         let mut leftovers = self.surplus_of_source(copy.vps, policy, keep.max(1).into());
         if leftovers.is_empty() {
-            self.need_room_for_point(name, policy, copy.vps)?;
+            self.require_room_for_point(name, policy, copy.vps)?;
         }
         let place = self.pool_for_source(policy, copy.vps, store)?;
         let known = self.compute.source_server(copy.vps);
@@ -192,7 +192,7 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    fn need_room_for_point(&self, name: &str, policy: &SourcePolicy, vps: VpsId) -> Result<(), Refused> {
+    fn require_room_for_point(&self, name: &str, policy: &SourcePolicy, vps: VpsId) -> Result<(), Refused> {
         if MAX_FOUND_POINTS <= self.compute.points_of(vps).len() {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }

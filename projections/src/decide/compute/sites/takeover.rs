@@ -129,9 +129,9 @@ impl<'a> Rules<'a> {
         id: VpsId,
         point: Option<RecoveryPointId>,
     ) -> Decided {
-        self.rights.need(Privilege::VpsTakeover)?;
-        self.rights.need(Privilege::VpsTakeoverForce)?;
-        self.need_all_partitions()?;
+        self.rights.require(Privilege::VpsTakeover)?;
+        self.rights.require(Privilege::VpsTakeoverForce)?;
+        self.require_all_partitions()?;
         let missing =
             || Refused::NotFound("recovery point", point.map_or(id.to_string(), |own| own.to_string()));
         let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
@@ -149,7 +149,7 @@ impl<'a> Rules<'a> {
         }
         let place =
             self.place_on(from.place.host, Needs { pool: Some(&from.place.pool), ..Needs::of(&profile) })?;
-        self.need_room_for_server()?;
+        self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };
         let brought = self.bring_reachability((id, &profile), &theirs, Origin::Source(policy));

@@ -296,7 +296,7 @@ impl SiteDesk {
     }
 
     /// Refuses a transfer at another host than the one that holds the source's copies.
-    fn need_own_host(&self, site: &Site) -> Result<(), Problem> {
+    fn require_own_host(&self, site: &Site) -> Result<(), Problem> {
         let holder =
             site.policy().map(|policy| policy.host).filter(|host| *host != self.engines.local_host_id());
         holder.map_or(Ok(()), |host| {
@@ -315,7 +315,7 @@ impl SiteDesk {
         store: StoreKind,
         keep: u16,
     ) -> Result<Offer, Problem> {
-        self.need_own_host(site)?;
+        self.require_own_host(site)?;
         let invalid = |detail: &str| Problem::new(ProblemCode::Invalid, detail);
         let is_usable = manifest.format <= Manifest::FORMAT
             && serde_json::to_vec(manifest).is_ok_and(|json| json.len() <= Manifest::MAX_BYTES);
@@ -372,7 +372,7 @@ impl SiteDesk {
         WantedSnapshot { vps, point, is_last }: WantedSnapshot,
         stream: &mut RawStream,
     ) -> Result<TransferRequest, Problem> {
-        self.need_own_host(site)?;
+        self.require_own_host(site)?;
         let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), vps, point, is_last };
         let (began, mut told, mut asked) = (Instant::now(), Instant::now(), None);
         while began.elapsed() < SNAPSHOT_TIMEOUT {
