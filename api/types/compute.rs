@@ -68,7 +68,7 @@ pub use self::usage::*;
 pub use self::vps::*;
 pub use self::vps_changes::*;
 
-pub use log_format::time::seconds_in_words;
+pub use log_format::time::format_seconds;
 
 /// Reads a member for which null has a meaning: `Some(None)`, while a missing one is `None`.
 fn given_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(

@@ -72,7 +72,7 @@ impl fmt::Debug for Timestamp {
 }
 
 /// Formats a duration in its two largest units, such as `2 h 5 min`.
-pub fn seconds_in_words(seconds: u64) -> String {
+pub fn format_seconds(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
     let mut left = seconds;
     let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(

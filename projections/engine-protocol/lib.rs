@@ -644,7 +644,7 @@ pub struct Progress {
 }
 
 /// Formats a number of bytes for people, such as `160.42 KiB`.
-pub fn bytes_in_words(bytes: u64) -> String {
+pub fn format_bytes(bytes: u64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {
         Some((shift, unit)) => {

@@ -45,8 +45,8 @@ pub use self::own::{
     FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
 };
 pub use self::phones::{PhoneFacts, Side};
-pub use self::reachability::{forwards_lost_in_words, names_lost_in_words};
-pub use self::routes::{exposure_in_words, move_warning_in_words, unreachable_in_words};
+pub use self::reachability::{forwards_lost_text, names_lost_text};
+pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
 pub use self::tracker::{Changes, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, fits_an_event};
 use crate::decide::SYSTEM;
@@ -168,11 +168,11 @@ pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
     if alert.subject.kind == SubjectKind::Server || seen.is_empty() {
         return sentence;
     }
-    format!("{sentence}; this affects {}", servers_in_words(&seen))
+    format!("{sentence}; this affects {}", servers_text(&seen))
 }
 
 /// Such as "3 servers of 2 customers: pbx1, pbx2 (acme), pbx3 (city-bank)".
-fn servers_in_words(servers: &[&Subject]) -> String {
+fn servers_text(servers: &[&Subject]) -> String {
     let mut by_partition: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for server in servers {
         by_partition.entry(&server.partition).or_default().push(&server.name);

@@ -134,7 +134,7 @@ mod tests {
             let at = Timestamp::parse(at).unwrap();
             let mut printed = vec![at.to_string(), moment(at)];
             for zone in ["UTC", "Europe/Sarajevo", "Asia/Kathmandu", "America/Sao_Paulo", "Asia/Tokyo"] {
-                printed.push(Calendar::named(zone).unwrap().in_words(at));
+                printed.push(Calendar::named(zone).unwrap().describe(at));
             }
             for text in printed {
                 let Span { first, last } = read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));

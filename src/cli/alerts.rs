@@ -1,7 +1,7 @@
 //! `palisade alerts`: lists the cluster's alerts, and silences or dismisses one.
 
 use api_types::cluster::{AffectedServer, ClusterAlert, PutSilence};
-use api_types::compute::seconds_in_words;
+use api_types::compute::format_seconds;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
@@ -108,7 +108,7 @@ fn row(row: &AffectedServer) -> Option<String> {
     let hold = row.hold.as_ref().map(|hold| format!(" ({})", spaced(hold.as_str()))).unwrap_or_default();
     let age = row
         .point_age_seconds
-        .map(|age| format!(", recovery point {} old", seconds_in_words(age)))
+        .map(|age| format!(", recovery point {} old", format_seconds(age)))
         .unwrap_or_default();
     let (name, outcome) =
         (format!("{} ({})", row.server.name, row.partition), spaced(row.fate.as_ref()?.as_str()));

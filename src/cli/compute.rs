@@ -54,9 +54,9 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use api_types::Time;
-use api_types::compute::{Lack, VpsProblem, seconds_in_words as format_seconds};
+use api_types::compute::{Lack, VpsProblem, format_seconds};
 use clap::Args;
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::time::Timestamp;
 use projections::read::moment;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -194,8 +194,8 @@ fn parse_size(typed: &str) -> Result<u64, String> {
 }
 
 /// Formats a byte count with its unit; `None` gives an empty string.
-fn format_bytes(count: Option<u64>) -> String {
-    count.map(bytes_in_words).unwrap_or_default()
+fn format_optional_bytes(count: Option<u64>) -> String {
+    count.map(format_bytes).unwrap_or_default()
 }
 
 fn format_millis(millis: u64) -> String {

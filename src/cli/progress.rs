@@ -6,8 +6,8 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-use api_types::compute::seconds_in_words;
-use engine_protocol::bytes_in_words;
+use api_types::compute::format_seconds;
+use engine_protocol::format_bytes;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 
 /// The time between two drawings of the bar, and before the first.
@@ -60,7 +60,7 @@ impl Progress {
             state.set_pos(extent.done);
             state.set_len(extent.total().unwrap_or_default());
         });
-        let figures = extent.in_words(self.unit, bar.per_sec() as u64, bar.eta());
+        let figures = extent.describe(self.unit, bar.per_sec() as u64, bar.eta());
         if !self.has_terminal {
             let _ = writeln!(io::stderr(), "{what}: {figures}");
             return;
@@ -98,16 +98,16 @@ impl Extent {
     }
 
     /// The amount, and of work that advances also the rate and the time left.
-    fn in_words(self, unit: Unit, per_second: u64, left: Duration) -> String {
+    fn describe(self, unit: Unit, per_second: u64, left: Duration) -> String {
         let (amount, noun): (fn(u64) -> String, _) = match unit {
-            Unit::Bytes => (bytes_in_words, ""),
+            Unit::Bytes => (format_bytes, ""),
             Unit::Entries => (|count| count.to_string(), " entries"),
         };
         let of = self.total().map(|total| format!(" of {}", amount(total))).unwrap_or_default();
         let mut words = format!("{}{of}{noun}", amount(self.done));
         if 0 < per_second {
             words.push_str(&format!(", {}/s", amount(per_second)));
-            words.extend(self.total().map(|_| format!(", {} left", seconds_in_words(left.as_secs()))));
+            words.extend(self.total().map(|_| format!(", {} left", format_seconds(left.as_secs()))));
         }
         words
     }
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn a_bar_has_the_rate_and_the_time_left() {
         let quarter = Extent { done: 1 << 30, total: Some(4 << 30) };
-        let figures = quarter.in_words(Unit::Bytes, 32 << 20, Duration::from_secs(96));
+        let figures = quarter.describe(Unit::Bytes, 32 << 20, Duration::from_secs(96));
         assert_eq!(figures, "1 GiB of 4 GiB, 32 MiB/s, 1 min 36 s left");
         assert!(
             [WITH_TOTAL, WITHOUT_TOTAL].into_iter().all(|line| ProgressStyle::with_template(line).is_ok())
@@ -179,11 +179,11 @@ mod tests {
     fn what_is_unknown_is_left_out() {
         for total in [None, Some(0), Some(9)] {
             assert_eq!(
-                Extent { done: 10, total }.in_words(Unit::Entries, 5, Duration::ZERO),
+                Extent { done: 10, total }.describe(Unit::Entries, 5, Duration::ZERO),
                 "10 entries, 5/s"
             );
         }
         let stalled = Extent { done: 10, total: Some(20) };
-        assert_eq!(stalled.in_words(Unit::Entries, 0, Duration::ZERO), "10 of 20 entries");
+        assert_eq!(stalled.describe(Unit::Entries, 0, Duration::ZERO), "10 of 20 entries");
     }
 }

@@ -10,7 +10,7 @@ use api_types::compute::{
 use api_types::protection::{EnforcementMode, Feed, FirewallSettings, RuleMode};
 use api_types::{List, Time};
 use clap::Args;
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -276,8 +276,8 @@ impl Facts {
         let (free, total) = (sizes.iter().map(|size| size.0).sum(), sizes.iter().map(|size| size.1).sum());
         format!(
             "{} free of {}; least on {}: {least} %",
-            bytes_in_words(free),
-            bytes_in_words(total),
+            format_bytes(free),
+            format_bytes(total),
             plain(host)
         )
     }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode};
 
 /// Maximum characters of a value that an error quotes.
@@ -15,7 +15,7 @@ pub(crate) fn invalid(detail: impl Display) -> Problem {
 
 /// The refusal of data that needs more than a disk of this size.
 pub(crate) fn too_large_for(disk_bytes: u64) -> Problem {
-    let size = bytes_in_words(disk_bytes);
+    let size = format_bytes(disk_bytes);
     invalid(format!("the server needs more than its disk of {size}; give it a larger one with --disk SIZE"))
 }
 

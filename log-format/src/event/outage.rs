@@ -43,7 +43,7 @@ impl OutageCause {
     }
 
     /// The end of a sentence that begins with "because".
-    pub const fn in_words(self) -> &'static str {
+    pub const fn describe(self) -> &'static str {
         match self {
             Self::HostDown => "its host was down",
             Self::PoolFailed => "its storage had failed",

@@ -186,7 +186,7 @@ named! {
 
 impl TestCallOccasion {
     /// Words that follow "the test call of pbx1", with a space in front.
-    pub const fn in_words(self) -> &'static str {
+    pub const fn describe(self) -> &'static str {
         match self {
             Self::Request | Self::Retry => "",
             Self::BeforeUpdate => " before its update",

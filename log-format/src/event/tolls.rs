@@ -54,7 +54,7 @@ impl Display for Toll {
 
 impl Toll {
     /// The first few of these destinations, as part of a sentence.
-    pub fn in_words(tolls: &[Self]) -> String {
+    pub fn describe(tolls: &[Self]) -> String {
         const NAMED: usize = 4;
         let names = Vec::from_iter(tolls.iter().take(NAMED).map(ToString::to_string)).join(", ");
         if tolls.len() <= NAMED { names } else { format!("{names} and {} more", tolls.len() - NAMED) }
@@ -113,7 +113,7 @@ impl TollStop {
 
 impl Display for TollStop {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        out.write_str(&Toll::in_words(&self.burst))?;
+        out.write_str(&Toll::describe(&self.burst))?;
         out.write_str(if self.spared.is_some() { " and other new costly destinations" } else { "" })
     }
 }

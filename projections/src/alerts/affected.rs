@@ -64,7 +64,7 @@ impl FailoverOutcome {
     }
 
     /// What is said of so many servers with this fate.
-    pub const fn in_words(self, servers: usize) -> &'static str {
+    pub const fn describe(self, servers: usize) -> &'static str {
         let (one, many) = match self {
             Self::FailsOver(_) => ("fails over", "fail over"),
             Self::TakenOver(_) => ("is being taken over", "are being taken over"),
@@ -123,7 +123,7 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
                 (0, _) => " servers",
                 _ => "",
             };
-            Some(format!("{}{noun} {}", group.len(), group.first()?.in_words(group.len())))
+            Some(format!("{}{noun} {}", group.len(), group.first()?.describe(group.len())))
         });
     let groups = Vec::from_iter(groups).join(", ");
     if groups.is_empty() { trouble } else { format!("{trouble}. {groups}") }

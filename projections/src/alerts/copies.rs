@@ -214,11 +214,11 @@ fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
         || shown.compute.plans_of(vps).filter(|plan| shown.compute.copies(plan, vps)).any(is_hindered);
     let gap = shown.compute.protection_gap(vps);
     if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) = shown.compute.failed_restore_test(vps) {
-        findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_in_words(&failed)));
+        findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_text(&failed)));
     }
     match gap {
         Some(ProtectionGap::RestoreTestFailed(..)) => {}
-        Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_in_words(&gap)), is_explained),
+        Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_text(&gap)), is_explained),
         None if has_never_been_copied(shown, vps) => {
             let trouble = "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
             findings.add(alert(AlertKind::NoCopy, trouble), is_explained);

@@ -11,7 +11,7 @@ use crate::decide::{Dependence, FailoverHold, Job, Vps};
 use crate::plan::lapses::FAULT_SETTLES;
 use log_format::event::{Alert, JobKind, JobOutcome};
 use log_format::ids::HostId;
-use log_format::time::{Timestamp, seconds_in_words};
+use log_format::time::{Timestamp, format_seconds};
 
 use crate::read::{Hosting, has_left};
 
@@ -32,7 +32,7 @@ pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, 
     for vps in &all {
         let (outcome, point) = outcome_of(shown, vps, host);
         let since = shown.compute.unanswered_since(vps.id).unwrap_or(since);
-        let age = point.map(|point| seconds_in_words(since.since(point.taken_at).as_secs()));
+        let age = point.map(|point| format_seconds(since.since(point.taken_at).as_secs()));
         let age = age.map(|age| format!(" (recovery point {age} old)")).unwrap_or_default();
         let answers = outcome == FailoverOutcome::StaysPluggedIn && shown.compute.is_answering(vps.id);
         may_need_person |= outcome == FailoverOutcome::Unknown && shown.compute.best_recovery(vps).is_some();
@@ -61,7 +61,7 @@ pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, 
         let words = outcome_text(shown, outcome, answers, names.len());
         (names, format!(" {words}"))
     }));
-    with_servers(with_error(alert, &groups_in_words(&groups)), all.into_iter())
+    with_servers(with_error(alert, &groups_text(&groups)), all.into_iter())
 }
 
 /// The servers that have been taken over since a host went down. The recorded alert remembers them
@@ -113,7 +113,7 @@ fn takeover_remedy(host: &str, needs_force: bool) -> String {
 }
 
 /// Joins groups of servers, each followed by its words, and names as many as fit.
-fn groups_in_words(groups: &[(Vec<String>, String)]) -> String {
+fn groups_text(groups: &[(Vec<String>, String)]) -> String {
     let naming = |most: usize| {
         let group = |(names, words): &(Vec<String>, String)| {
             let named = Vec::from_iter(names.iter().take(most).map(String::as_str)).join(", ");
@@ -137,7 +137,7 @@ fn with_reasons(alert: Alert, servers: &[(&Vps, String)]) -> Alert {
     let groups = Vec::from_iter(
         names.into_iter().map(|(reason, names)| (names, format!(" ({reason:.MAX_REASON_CHARACTERS$})"))),
     );
-    with_servers(with_error(alert, &groups_in_words(&groups)), servers.iter().map(|(vps, _)| *vps))
+    with_servers(with_error(alert, &groups_text(&groups)), servers.iter().map(|(vps, _)| *vps))
 }
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
@@ -173,7 +173,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let remedy =
         format!("find out whether {name} comes back soon; if not, {}", takeover_remedy(&name, needs_force));
     let text = format!("servers of {name} cannot fail over automatically");
-    let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_in_words(vps, *hold))));
+    let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_text(vps, *hold))));
     Some(with_reasons(About::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
@@ -182,7 +182,7 @@ fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut all = shown.compute.dependents_of(host);
     all.retain(|(.., why)| *why != Dependence::HookPending);
     let (_, remedy) =
-        all.first().map(|(vps, address, why)| shown.dependence_in_words(host, vps, *address, *why))?;
+        all.first().map(|(vps, address, why)| shown.dependence_text(host, vps, *address, *why))?;
     let text = format!("phones still need {name} to reach servers that have left it");
     let alert = About::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
     Some(with_servers(alert, all.into_iter().map(|(vps, ..)| vps)))
@@ -216,7 +216,7 @@ mod tests {
             Vec::from_iter((0..100).map(|number| format!("{number:031} (recovery point 2 h 5 min old)")));
         let groups =
             [" fail over to h2", " fail over to h3", " wait"].map(|words| (names.clone(), words.to_owned()));
-        let text = groups_in_words(&groups);
+        let text = groups_text(&groups);
         assert!(text.len() <= MAX_CHARACTERS && text.ends_with(" and 98 more wait"), "{text}");
     }
 }

@@ -154,14 +154,14 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     });
     let remedy = refusal.map_or("check its dial plan, its database and its disk", |(_, remedy)| remedy);
     judge(AlertKind::CallsFailing, Side::System, text, &format!("{remedy}; {advice}"));
-    let text = worded(trunks, |all| format!("{name}: a trunk does not register: {}", in_words(all, "it")));
+    let text = worded(trunks, |all| format!("{name}: a trunk does not register: {}", describe(all, "it")));
     judge(
         AlertKind::TrunkUnregistered,
         Side::Carrier,
         text,
         "check the trunk's account and password, or ask the carrier",
     );
-    let text = worded(carriers, |all| format!("{name}: a carrier fails: {}", in_words(all, "its calls")));
+    let text = worded(carriers, |all| format!("{name}: a carrier fails: {}", describe(all, "its calls")));
     judge(
         AlertKind::CarrierFailing,
         Side::Carrier,
@@ -236,7 +236,7 @@ fn worded<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> Strin
     }
 }
 
-fn in_words(failures: &[CarrierFailure], refused: &str) -> String {
+fn describe(failures: &[CarrierFailure], refused: &str) -> String {
     let words = |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
         (carrier, CarrierFault::Refuses(status)) => format!("{carrier} refuses {refused} with {status}"),
         (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),

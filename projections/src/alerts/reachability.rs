@@ -7,7 +7,7 @@ use crate::decide::Vps;
 use crate::read::Hosting;
 
 /// The forwards that a server lacks, and the command that gives them back.
-pub fn forwards_lost_in_words(vps: &Vps) -> Option<(String, String)> {
+pub fn forwards_lost_text(vps: &Vps) -> Option<(String, String)> {
     let (name, lost) = (&vps.profile.name, vps.lost.outside()?);
     let command = match vps.forwards() {
         None => format!("`palisade server forward move {name} --at ADDRESS` restores them at that address"),
@@ -17,7 +17,7 @@ pub fn forwards_lost_in_words(vps: &Vps) -> Option<(String, String)> {
 }
 
 /// These names that a server lacks, and the command that gives one back.
-pub fn names_lost_in_words(vps: &Vps, names: &[String]) -> Option<(String, String)> {
+pub fn names_lost_text(vps: &Vps, names: &[String]) -> Option<(String, String)> {
     let (server, first) = (&vps.profile.name, names.first()?);
     Some((
         format!("the certificate in {server} is not renewed for {}", names.join(", ")),
@@ -32,8 +32,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let mut names = vps.lost.names.clone();
         names.retain(|name| shown.compute.certificate(name).is_none());
         let all = [
-            (AlertKind::ForwardsLost, forwards_lost_in_words(vps)),
-            (AlertKind::CertificateNameLost, names_lost_in_words(vps, &names)),
+            (AlertKind::ForwardsLost, forwards_lost_text(vps)),
+            (AlertKind::CertificateNameLost, names_lost_text(vps, &names)),
         ];
         for (kind, (text, command)) in all.into_iter().filter_map(|(kind, words)| Some((kind, words?))) {
             let remedy = format!("{command}; if it needs none, dismiss this alert");

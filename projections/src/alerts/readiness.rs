@@ -105,11 +105,11 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, vps: &Vps) -> bool {
 /// It names no server, since these change while it lasts, and no customer can mend it.
 fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
     let first = gaps.first()?;
-    let in_words = |gap: &&Gap<'_>| match gap.servers.len() {
+    let describe = |gap: &&Gap<'_>| match gap.servers.len() {
         0 => gap.kind.reason().to_owned(),
         count => format!("{}: {}", counted(count as u64, "server"), gap.kind.reason()),
     };
-    let reasons = Vec::from_iter(gaps.iter().map(in_words)).join("; ");
+    let reasons = Vec::from_iter(gaps.iter().map(describe)).join("; ");
     let (text, remedy) = if kind == AlertKind::AlertsReachNobody {
         (reasons, format!("run `{}`", first.command(shown.compute)))
     } else if matches!(kind, AlertKind::WouldNotSurvive | AlertKind::SafetyOff) {

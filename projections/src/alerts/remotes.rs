@@ -7,7 +7,7 @@ use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{RepositoryState, SiteState, Vps};
 use engine_protocol::Fill;
 use log_format::event::{Alert, Integrity, SubjectKind};
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 
 use super::is_working;
 use crate::read::Hosting;
@@ -109,7 +109,7 @@ fn late_source(shown: Hosting<'_>, state: &SiteState, about: &About) -> Option<A
     let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
     let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();
     (is_expected && MAX_SILENCE_OF_SOURCE < shown.now.since(newest)).then(|| {
-        let limit = seconds_in_words(MAX_SILENCE_OF_SOURCE.as_secs());
+        let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");
         about.alert(
             AlertKind::SiteLate,

@@ -15,7 +15,7 @@ use crate::read::Hosting;
 const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
 
 /// Why an address does not lead to its server, in words.
-pub fn unreachable_in_words(vps: &Vps, address: IpAddr, cause: Unreachable) -> String {
+pub fn unreachable_text(vps: &Vps, address: IpAddr, cause: Unreachable) -> String {
     let why = match cause {
         Unreachable::HookPending => "the hook of its network has not switched it yet",
         Unreachable::HookFailed => "the hook of its network has failed, and is being retried",
@@ -29,7 +29,7 @@ pub fn unreachable_in_words(vps: &Vps, address: IpAddr, cause: Unreachable) -> S
 }
 
 /// What a start on another host would mean, in words.
-pub fn move_warning_in_words(
+pub fn move_warning_text(
     shown: Hosting<'_>,
     vps: &Vps,
     warning: MoveWarning,
@@ -87,7 +87,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 
 /// Why the tunnel between two hosts is not encrypted although it should be: the host to look at,
 /// the cause, and the remedy.
-pub fn exposure_in_words(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
+pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
     let [first, _] = pair;
     let Some((host, obstacle)) = shown.compute.first_obstacle(pair) else {
         let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
@@ -105,12 +105,12 @@ fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
     for (pair, state) in shown.compute.tunnels() {
         match state {
             TunnelState::Exposed => {
-                let (host, cause, remedy) = exposure_in_words(shown, pair);
+                let (host, cause, remedy) = exposure_text(shown, pair);
                 let (peers, ..) = exposed.entry(host).or_insert((Vec::new(), cause, remedy));
                 peers.extend(pair.into_iter().filter(|peer| *peer != host).map(|peer| shown.host_name(peer)));
             }
             TunnelState::Down | TunnelState::Unknown => {
-                let (host, ..) = exposure_in_words(shown, pair);
+                let (host, ..) = exposure_text(shown, pair);
                 findings.undecided.insert(about(host).id(AlertKind::TunnelExposed));
             }
             TunnelState::Encrypted | TunnelState::Clear => {}
@@ -142,7 +142,7 @@ fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
     };
     About::server(vps).alert(
         AlertKind::AddressUnreachable,
-        &unreachable_in_words(vps, address, cause),
+        &unreachable_text(vps, address, cause),
         &remedy,
     )
 }

@@ -5,7 +5,7 @@ use crate::decide::{Vps, VpsState};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
 use super::{is_open, is_working};
-use crate::read::{Hosting, filtered_in_words, hosts_for_servers};
+use crate::read::{Hosting, filtered_text, hosts_for_servers};
 
 const POOL_FAULTS: [AlertKind; 3] = [AlertKind::CephDown, AlertKind::PoolGone, AlertKind::PoolReadOnly];
 
@@ -90,7 +90,7 @@ fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Aler
     let (name, verb) = (about.name(), if drops { "drops" } else { "would drop" });
     let more = packets.next().map_or("", |_| ", and others");
     let filter = if first.is_of_guard() { "host" } else { "anti-spoofing filter" };
-    let text = format!("{name}: its {filter} {verb} {}{more}", filtered_in_words(first));
+    let text = format!("{name}: its {filter} {verb} {}{more}", filtered_text(first));
     Some(about.alert(
         AlertKind::PacketsFiltered,
         &text,

@@ -15,7 +15,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         }
         let name = &vps.profile.name;
         let text =
-            format!("the test call of {name}{} has failed: {}", failed.occasion.in_words(), failed.call);
+            format!("the test call of {name}{} has failed: {}", failed.occasion.describe(), failed.call);
         let remedy = if failed.occasion == TestCallOccasion::RestoreTest {
             format!(
                 "a restored {name} may not connect calls; `palisade backup check {name}` tests its newest backup"

@@ -52,7 +52,7 @@ impl Writer<'_> {
         let mail =
             self.token_mail("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
         let until =
-            created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.in_words(at));
+            created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
         let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
         self.with_caller(mail.fact("Rights", rights).fact("Expires", until), entry).note(
             "If this was not you, revoke the token now, change your password, and tell an administrator.",
@@ -65,7 +65,7 @@ impl Writer<'_> {
         until: Timestamp,
         at: Timestamp,
     ) -> RenderedMail {
-        let lead = format!("One of your API tokens stops working on {}.", self.calendar.in_words(until));
+        let lead = format!("One of your API tokens stops working on {}.", self.calendar.describe(until));
         self.token_mail("API Token Expires Soon", token, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
@@ -111,7 +111,7 @@ impl Writer<'_> {
             let note = "Your administrator gives you the password. It is never sent by mail.";
             return mail.note(note).link("Sign in", self.url("/"));
         };
-        let until = user.and_then(|user| user.link.as_ref()).map(|link| self.calendar.in_words(link.until));
+        let until = user.and_then(|user| user.link.as_ref()).map(|link| self.calendar.describe(link.until));
         let until = until.map(|until| format!(", until {until}")).unwrap_or_default();
         mail.note(format!("The link works once{until}. Do not pass it on."))
             .link("Set your password", self.url(&format!("/set-password#{secret}")))

@@ -1,7 +1,7 @@
 //! The mail about alerts that have begun or ended.
 
 use log_format::event::{Alert, ComputeEvent, Event, MailEvent, SubjectKind};
-use log_format::time::{Timestamp, seconds_in_words};
+use log_format::time::{Timestamp, format_seconds};
 
 use super::{RenderedMail, Writer, visible};
 use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
@@ -70,7 +70,7 @@ impl Writer<'_> {
         mail = mail
             .fact("Customer", customer.map(|server| visible(&server.partition)).unwrap_or_default())
             .fact("Host", first.host.map(|host| self.host_name(host)).unwrap_or_default())
-            .fact("Since", self.calendar.in_words(first.since))
+            .fact("Since", self.calendar.describe(first.since))
             .fact("What to do", if is_over { String::new() } else { plain(&first.remedy) })
             .fact(
                 "Alert",
@@ -104,9 +104,9 @@ impl Writer<'_> {
             [
                 visible(&row.server.name),
                 visible(&row.server.partition),
-                row.outcome.map_or("is deleted", |outcome| outcome.in_words(1)).to_owned(),
+                row.outcome.map_or("is deleted", |outcome| outcome.describe(1)).to_owned(),
                 row.outcome.and_then(FailoverOutcome::target).map(|host| self.host_name(host)).unwrap_or_default(),
-                row.point_age.map(|age| seconds_in_words(age.as_secs())).unwrap_or_default(),
+                row.point_age.map(|age| format_seconds(age.as_secs())).unwrap_or_default(),
             ]
         };
         let head = ["Server", "Customer", "State", "To", "Age of recovery point"].map(str::to_owned);
@@ -115,7 +115,7 @@ impl Writer<'_> {
             mail = mail.note(format!("`palisade alerts` shows {more} more servers."));
         }
         let holds = rows.iter().filter_map(|row| {
-            Some((row.server, shown.hold_in_words(shown.compute.vps(row.server.id)?, row.hold?)))
+            Some((row.server, shown.hold_text(shown.compute.vps(row.server.id)?, row.hold?)))
         });
         for (server, why) in holds.take(MAX_ROWS) {
             mail = mail.note(format!("{} does not fail over: {}.", visible(&server.name), plain(&why)));

@@ -73,7 +73,7 @@ impl Writer<'_> {
         let mail = self
             .new_mail(title, entry.accepted_at, lead)
             .with_subject_detail(&format!("{source} to {target}"))
-            .fact("Attacker", self.views.compute.sender_of(source).map(server_in_words).unwrap_or_default())
+            .fact("Attacker", self.views.compute.sender_of(source).map(server_text).unwrap_or_default())
             .fact("Method", method(attack))
             .fact("Action", action)
             .fact("Action Note", note)
@@ -186,7 +186,7 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
     [action, "The source address may be spoofed, so it is not blocked".to_owned()]
 }
 
-fn server_in_words(vps: &Vps) -> String {
+fn server_text(vps: &Vps) -> String {
     format!(
         "Virtual server {} of the customer {}",
         visible(&vps.profile.name),

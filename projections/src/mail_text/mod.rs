@@ -110,7 +110,7 @@ impl<'a> Writer<'a> {
     }
 
     fn new_mail(&self, title: &str, at: Timestamp, lead: String) -> RenderedMail {
-        RenderedMail::new(title, self.calendar.in_words(at), lead)
+        RenderedMail::new(title, self.calendar.describe(at), lead)
     }
 
     fn url(&self, path: &str) -> String {

@@ -3,7 +3,7 @@
 
 use log_format::event::{OutageEnded, PhonesBack, ServerOutage, Subject};
 use log_format::ids::JobId;
-use log_format::time::{Timestamp, seconds_in_words};
+use log_format::time::{Timestamp, format_seconds};
 
 use super::{RenderedMail, Writer, visible};
 use crate::decide::OutageRecord;
@@ -13,7 +13,7 @@ const MAX_ROWS: usize = 40;
 
 /// The span of the writes that an outage has lost.
 fn lost(outage: &ServerOutage) -> Option<String> {
-    outage.lost_since.map(|since| seconds_in_words(outage.from.since(since).as_secs()))
+    outage.lost_since.map(|since| format_seconds(outage.from.since(since).as_secs()))
 }
 
 impl Writer<'_> {
@@ -28,7 +28,7 @@ impl Writer<'_> {
         let lead = format!(
             "The host that runs {} has not answered since {}, so your phones may not work.",
             names.join(", "),
-            self.calendar.in_words(since)
+            self.calendar.describe(since)
         );
         let mail = self.new_mail("Server Down", at, lead).with_subject_detail(names.first()?);
         let mail = mail.note("If it is down, another mail will tell you when it is back.");
@@ -38,20 +38,20 @@ impl Writer<'_> {
     /// A server of a customer is back.
     pub(super) fn server_back(&self, ended: &OutageEnded, at: Timestamp) -> RenderedMail {
         let OutageEnded { outage, until, calls_cut } = ended;
-        let [from, to] = [outage.from, *until].map(|time| self.calendar.in_words(time));
+        let [from, to] = [outage.from, *until].map(|time| self.calendar.describe(time));
         let name = visible(&outage.subject.name);
         let missing = outage.lost_since.map(|since| {
             format!(
                 " Changes after {} are missing, such as new voicemails and settings.",
-                self.calendar.in_words(since)
+                self.calendar.describe(since)
             )
         });
         let lead =
             format!("{name} was down from {from} to {to}, and works again.{}", missing.unwrap_or_default());
         self.new_mail("Server Back", at, lead)
             .with_subject_detail(&name)
-            .fact("Down for", seconds_in_words(until.since(outage.from).as_secs().max(1)))
-            .fact("Because", outage.cause.in_words())
+            .fact("Down for", format_seconds(until.since(outage.from).as_secs().max(1)))
+            .fact("Because", outage.cause.describe())
             .fact(
                 "Calls cut",
                 calls_cut.filter(|calls| 0 < *calls).map(|calls| calls.to_string()).unwrap_or_default(),
@@ -87,7 +87,7 @@ impl Writer<'_> {
             (true, true) => "Servers Back After Takeover",
         };
         let longest = longest
-            .map(|length| format!(" The longest outage lasted {}.", seconds_in_words(length.as_secs())));
+            .map(|length| format!(" The longest outage lasted {}.", format_seconds(length.as_secs())));
         let servers = if records.len() == 1 { "server of" } else { "servers of" };
         let verb = if back == 1 { "is" } else { "are" };
         let lead = format!(
@@ -101,7 +101,7 @@ impl Writer<'_> {
                 visible(&record.outage.subject.partition),
                 record
                     .until
-                    .map_or("still down".to_owned(), |_| seconds_in_words(record.length(at).as_secs())),
+                    .map_or("still down".to_owned(), |_| format_seconds(record.length(at).as_secs())),
                 lost(&record.outage).unwrap_or("none".to_owned()),
                 record.phones.as_ref().map(|count| count.missing().to_string()).unwrap_or_default(),
             ]

@@ -1,6 +1,6 @@
 //! Mails about the copies of virtual servers.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::envelope::Envelope;
 use log_format::event::{
     ComputeEvent, Event, JobEnded, JobOutcome, Kind, LinkJudged, RecoveryPointTested, RecoveryPointLost, PoolJudged,
@@ -76,8 +76,8 @@ impl Writer<'_> {
              Grow the pool, or move a server to another host."
         );
         self.new_mail("Pool Nearly Full", at, lead)
-            .fact("Free", bytes_in_words(judged.free_bytes))
-            .fact("Size", bytes_in_words(judged.total_bytes))
+            .fact("Free", format_bytes(judged.free_bytes))
+            .fact("Size", format_bytes(judged.total_bytes))
             .link("Open the console", self.url("/storage"))
     }
 
@@ -113,7 +113,7 @@ impl Writer<'_> {
             "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
         );
         self.new_mail(&format!("{title} Lost"), at, lead)
-            .fact("Taken", self.calendar.in_words(lost.taken_at))
+            .fact("Taken", self.calendar.describe(lost.taken_at))
             .fact("Pool", visible(&lost.place.pool))
             .fact("Snapshots of this server that are gone", count.to_string())
             .link("Open the console", self.url(page))
@@ -141,7 +141,7 @@ impl Writer<'_> {
             ),
         };
         let mail = mail.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
-        mail.fact("Data", bytes_in_words(rate.bytes)).link("Open the console", self.url("/replication"))
+        mail.fact("Data", format_bytes(rate.bytes)).link("Open the console", self.url("/replication"))
     }
 }
 

@@ -61,7 +61,7 @@ impl Writer<'_> {
     /// The mail with the summary of a day, dated `at`.
     pub fn summary(&self, day: Day, found: &DayOfAttacks, at: Timestamp) -> RenderedMail {
         let (title, when) =
-            ("Daily Attack Summary", format!("{} ({})", day.in_words(), self.calendar.name()));
+            ("Daily Attack Summary", format!("{} ({})", day.describe(), self.calendar.name()));
         let mail = if found.attacks == 0 {
             self.new_mail(title, at, format!("No attacks occurred on {when}."))
                 .with_subject_detail(&format!("no attacks on {day}"))

@@ -1,6 +1,6 @@
 //! Describes an event about virtual servers in one plain sentence.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     Absence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
     HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
@@ -8,11 +8,11 @@ use log_format::event::{
     VpsEntered, ServerLocation,
 };
 use log_format::ids::{HostId, JobId};
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::{amount_in_words, obstacle_text, link_mbps};
+use crate::decide::{amount_text, obstacle_text, link_mbps};
 use crate::moment::moment;
 
 const fn why(cause: PurgeCause) -> &'static str {
@@ -25,13 +25,13 @@ const fn why(cause: PurgeCause) -> &'static str {
 
 fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
     let (name, length) =
-        (named(&outage.subject.name), seconds_in_words(until.since(outage.from).as_secs().max(1)));
+        (named(&outage.subject.name), format_seconds(until.since(outage.from).as_secs().max(1)));
     let lost = outage.lost_since.map(|since| format!("; its changes after {} are missing", moment(since)));
     match outage.is_observed {
         _ if *until <= outage.from => format!("{name} has served all along."),
         true => format!(
             "{name} was down for {length}, because {}{}.",
-            outage.cause.in_words(),
+            outage.cause.describe(),
             lost.unwrap_or_default()
         ),
         false => format!("No host saw {name} for {length}, so it is not known whether it served."),
@@ -228,7 +228,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::TestCallMade(made) => format!(
             "The test call of {}{} has {}: {}.",
             named(&made.subject.name),
-            made.occasion.in_words(),
+            made.occasion.describe(),
             if made.call.works() { "worked" } else { "failed" },
             made.call
         ),
@@ -308,7 +308,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             if found.is_remote { "another machine" } else { "the host itself" }
         ),
         ComputeEvent::VolumeMeasured(measured) => {
-            format!("The volume of {} has {}.", named(&measured.subject.name), bytes_in_words(measured.bytes))
+            format!("The volume of {} has {}.", named(&measured.subject.name), format_bytes(measured.bytes))
         }
         ComputeEvent::ServerRemembered(known) => {
             format!("The restored state had the server {}.", named(&known.profile.name))
@@ -409,7 +409,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::QuotasSet(set) => {
             let words = |(resource, amount): &(Resource, Option<u64>)| {
                 let amount =
-                    amount.map_or("the default".to_owned(), |amount| amount_in_words(*resource, amount));
+                    amount.map_or("the default".to_owned(), |amount| amount_text(*resource, amount));
                 format!("{} {amount}", resource.name())
             };
             let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
@@ -418,12 +418,12 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::CapacityMeasured(measured) => {
             let free =
                 measured.capacity.pools.iter().map(|room| room.free_bytes).fold(0, u64::saturating_add);
-            let [memory, free] = [measured.capacity.memory_bytes, free].map(bytes_in_words);
+            let [memory, free] = [measured.capacity.memory_bytes, free].map(format_bytes);
             format!("{} has {memory} of memory, and {free} free in its pools.", host(measured.host))
         }
         ComputeEvent::PoolJudged(judged) => {
             let state = if judged.is_nearly_full { "is nearly full" } else { "has room again" };
-            let [free, total] = [judged.free_bytes, judged.total_bytes].map(bytes_in_words);
+            let [free, total] = [judged.free_bytes, judged.total_bytes].map(format_bytes);
             let (pool, host) = (named(&judged.place.pool), host(judged.place.host));
             format!("The pool {pool} of {host} {state}: {free} of {total} are free.")
         }
@@ -510,7 +510,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "The recovery point {:.8} has arrived, in {}.",
                 received.point.to_string(),
-                bytes_in_words(received.bytes)
+                format_bytes(received.bytes)
             )
         }
         ComputeEvent::SourceServerSet(set) => {
@@ -668,7 +668,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!(
                 "The snapshot {:.8} holds {}.",
                 measured.point.to_string(),
-                bytes_in_words(measured.bytes)
+                format_bytes(measured.bytes)
             )
         }
         ComputeEvent::RecoveryPointTested(checked) => match (&checked.problem, named(&checked.subject.name)) {
@@ -790,7 +790,7 @@ fn describe_job_start(
     let what = match work {
         JobKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
         JobKind::ChangePool(PoolChange::Grow(bytes)) => {
-            format!("grow the pool {name} on {} to {}", host(at.host), bytes_in_words(*bytes))
+            format!("grow the pool {name} on {} to {}", host(at.host), format_bytes(*bytes))
         }
         JobKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
         JobKind::ChangePool(PoolChange::Scrub) => format!("scrub the pool {name} on {}", host(at.host)),

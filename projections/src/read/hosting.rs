@@ -10,7 +10,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 pub use self::fencing::MajorityReason;
-pub use self::words::{actor_name, escape_for_display, filtered_in_words};
+pub use self::words::{actor_name, escape_for_display, filtered_text};
 use super::ReadModels;
 use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Vps};
 

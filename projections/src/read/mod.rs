@@ -34,7 +34,7 @@ pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
 pub use hosting::{
-    Hosting, MajorityReason, actor_name, escape_for_display, filtered_in_words, has_left, hosts_for_servers,
+    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, has_left, hosts_for_servers,
     site_of,
 };
 pub use protection::attacks::{

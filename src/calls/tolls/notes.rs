@@ -82,7 +82,7 @@ fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
 /// It has no dialled number, since it enters the log.
 fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
     let tolls = ranked(calls.iter().map(|call| call.charge.toll));
-    let names = Toll::in_words(&tolls);
+    let names = Toll::describe(&tolls);
     let minutes = calls.iter().map(|call| call.charge.seconds(DAY, now)).sum::<u64>().div_ceil(60);
     let plural = |count: u64| if count == 1 { "" } else { "s" };
     let count = calls.len() as u64;

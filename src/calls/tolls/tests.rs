@@ -97,7 +97,7 @@ impl System {
     }
 
     fn burst(&self) -> String {
-        self.policy.stop.as_ref().map(|stop| Toll::in_words(&stop.burst)).unwrap_or_default()
+        self.policy.stop.as_ref().map(|stop| Toll::describe(&stop.burst)).unwrap_or_default()
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
         std::thread::sleep(Duration::from_secs(1));
         planned = ask(true)?;
     }
-    let names = Vec::from_iter(planned.iter().filter(|own| own.problem.is_none()).map(in_words));
+    let names = Vec::from_iter(planned.iter().filter(|own| own.problem.is_none()).map(describe));
     if !names.is_empty() {
         eprintln!("This starts {}, or plugs them in, without a majority. {RISK}", names.join(", "));
         if !yes {
@@ -78,7 +78,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
     output::set("servers", &Vec::from_iter(results.iter().map(as_json)));
     for result in &results {
         match &result.problem {
-            None => println!("{} runs here", in_words(result)),
+            None => println!("{} runs here", describe(result)),
             Some(problem) => println!("{} was not started: {}", result.name, problem.detail),
         }
     }
@@ -99,7 +99,7 @@ const fn is_copy(result: &AloneResult) -> bool {
     matches!(result.tenure, Tenure::Standby(..))
 }
 
-fn in_words(result: &AloneResult) -> String {
+fn describe(result: &AloneResult) -> String {
     format!("{}{}", result.name, if is_copy(result) { " (from its recovery point)" } else { "" })
 }
 

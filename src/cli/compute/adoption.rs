@@ -6,7 +6,7 @@ use std::path::Path;
 
 use api_types::compute::{Holding, HoldingAdopted, PoolAdoption, PostAdoption, PostHolding};
 use clap::Args;
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use serde::Serialize;
 
 use super::storage::ensure_engine_service_runs;
@@ -212,7 +212,7 @@ impl Adopt {
         }
         if self.memory.is_none() {
             form.memory_bytes =
-                Some(question("Its memory", Some(&bytes_in_words(held.memory_bytes)), parse_size)?);
+                Some(question("Its memory", Some(&format_bytes(held.memory_bytes)), parse_size)?);
         }
         if is_new_server(held) {
             match question(&format!("Its network, or {NO_NETWORK}"), None, |name| Ok(named(name)?))? {

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, WantedState};
 use clap::{Args, Subcommand};
-use engine_protocol::{Arrival, bytes_in_words};
+use engine_protocol::{Arrival, format_bytes};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -214,7 +214,7 @@ impl Out {
         let bytes = until_signal(self.fetch(host, url, &draft.file))??;
         draft.commit().map_err(|error| self.unwritable(&error))?;
         self.note(bytes);
-        println!("exported {} to {}: {}", plain(what), plain(&self.out), bytes_in_words(bytes));
+        println!("exported {} to {}: {}", plain(what), plain(&self.out), format_bytes(bytes));
         Ok(())
     }
 

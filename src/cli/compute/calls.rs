@@ -12,7 +12,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
 
 pub(super) use self::trace::{TraceOptions, trace};
-use super::{NameArguments, WithItems, format_bytes, format_time, parse_size, query_string, resource_path};
+use super::{NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string, resource_path};
 use crate::ask::{Received, get, send};
 use crate::client::named;
 use crate::print::{counted, or_dash, plain};
@@ -320,7 +320,7 @@ fn keep(Keep { partition, message_days, summary_days, size, format, host }: &Kee
         |days: u16| if days == 0 { "not kept".to_owned() } else { counted(days.into(), "day", "days") };
     println!("summaries  {}\nmessages   {}", days(kept.summary_days), days(kept.message_days));
     if kept.size_bytes.is_some() {
-        println!("size       {} on each host", format_bytes(kept.size_bytes));
+        println!("size       {} on each host", format_optional_bytes(kept.size_bytes));
     }
     Ok(())
 }

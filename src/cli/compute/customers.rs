@@ -204,7 +204,7 @@ pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Re
         shown => shown.ok(),
     };
     let lines =
-        shown.as_ref().and_then(|shown| shown.contents.as_ref()).map(contents_in_words).unwrap_or_default();
+        shown.as_ref().and_then(|shown| shown.contents.as_ref()).map(contents_text).unwrap_or_default();
     let stored = shown.map_or(name.to_owned(), |shown| shown.name);
     let is_contents = !lines.is_empty() && stored != projections::decide::SYSTEM;
     let is_agreed = is_sure || std::io::stdin().is_terminal();
@@ -240,7 +240,7 @@ pub fn remove(host: &Host, name: &str, (is_sure, is_purged): (bool, bool)) -> Re
 }
 
 /// A line for each kind of thing that a customer has.
-pub(super) fn contents_in_words(contents: &PartitionContents) -> Vec<String> {
+pub(super) fn contents_text(contents: &PartitionContents) -> Vec<String> {
     let PartitionContents { servers, copies, jobs, networks, users, roles, tokens } = contents;
     let line = |(what, names): (&str, &Vec<String>)| {
         (!names.is_empty()).then(|| format!("{what}: {}", plain(&names.join(", "))))

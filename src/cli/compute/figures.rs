@@ -2,7 +2,7 @@
 
 use api_types::compute::{HostLoad, HostProcess, VpsFigures, VpsHistory};
 use clap::Args;
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
 use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
 use crate::ask::{Received, get};
@@ -17,8 +17,8 @@ const HISTORY_TABLE: Table<VpsFigures, 8> = Table {
         [
             Some(format_time(&figures.at)),
             figures.cpu_percent.map(format_percent),
-            figures.memory_bytes.map(bytes_in_words),
-            figures.disk_bytes.map(bytes_in_words),
+            figures.memory_bytes.map(format_bytes),
+            figures.disk_bytes.map(format_bytes),
             figures.received_bits_per_second.map(format_rate),
             figures.sent_bits_per_second.map(format_rate),
             figures.phones.map(|count| count.to_string()),
@@ -33,7 +33,7 @@ const PROCESS_TABLE: Table<HostProcess, 5> = Table {
     headings: ["PID", "CPU", "MEMORY", "SERVER", "PROCESS"],
     row: |process| {
         let server = process.server.as_ref().map(|server| plain(&server.name)).unwrap_or_default();
-        let (cpu, memory) = (format_percent(process.cpu_percent), bytes_in_words(process.memory_bytes));
+        let (cpu, memory) = (format_percent(process.cpu_percent), format_bytes(process.memory_bytes));
         [process.id.to_string(), cpu, memory, server, plain(&process.name)]
     },
     empty: "the processes are unknown: they come from the host's engine service",
@@ -95,7 +95,7 @@ fn print_load(load: &HostLoad) {
         ("processors", or_unknown(load.processors.map(|count| count.to_string()))),
         ("in use", or_unknown(load.cpu_percent.map(format_percent))),
         ("load average", or_unknown(averages)),
-        ("memory", or_unknown(memory.map(|(used, all)| [used, all].map(bytes_in_words).join(" of ")))),
+        ("memory", or_unknown(memory.map(|(used, all)| [used, all].map(format_bytes).join(" of ")))),
     ]);
     println!("");
     PROCESS_TABLE.print_text(&load.processes);

@@ -119,7 +119,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 
 fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     let (after, _) = shown::wait_until_changes_applied(host, name)?;
-    println!("{name} has the forwards {}", in_words(&after.forwards));
+    println!("{name} has the forwards {}", describe(&after.forwards));
     if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
         println!(
             "{} belongs to {}, so forwards there do not survive that host",
@@ -143,7 +143,7 @@ pub(super) fn print_lost(lost: Option<&LostReachability>) {
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.
-pub(super) fn in_words(forwards: &[VpsForward]) -> String {
+pub(super) fn describe(forwards: &[VpsForward]) -> String {
     let one = |VpsForward { protocol, ports, to_ports, .. }: &VpsForward| match ports == to_ports {
         true => format!("{protocol} {ports}"),
         false => format!("{protocol} {ports} to {to_ports}"),

@@ -2,7 +2,7 @@
 //! mean.
 
 use api_types::compute::{HostOutlook, HostUsage, Pool};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
 use super::figures::{OfHost, format_percent, or_unknown};
 use super::{List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows};
@@ -53,7 +53,7 @@ pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
 }
 
 fn print_host(own: &HostUsage) {
-    let (name, booked) = (plain(&own.host.name), bytes_in_words(own.booked_memory_bytes));
+    let (name, booked) = (plain(&own.host.name), format_bytes(own.booked_memory_bytes));
     let mut rows = vec![("name", name.clone()), ("id", plain(&own.host.id)), ("state", state(own))];
     rows.extend(health::rows(&own.health));
     rows.extend([
@@ -65,7 +65,7 @@ fn print_host(own: &HostUsage) {
             room(own).map(|room| format!("{room} of memory can be booked, {booked} are")).unwrap_or_default(),
         ),
     ]);
-    rows.extend(own.pools.iter().map(|pool| ("pool", pool_in_words(pool))));
+    rows.extend(own.pools.iter().map(|pool| ("pool", pool_text(pool))));
     let oldest = own.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
     rows.extend([
         ("if it dies", outlook(own)),
@@ -88,12 +88,12 @@ fn state(own: &HostUsage) -> String {
 }
 
 fn part_of(part: Option<u64>, all: Option<u64>) -> String {
-    or_unknown(part.zip(all).map(|(part, all)| [part, all].map(bytes_in_words).join(" of ")))
+    or_unknown(part.zip(all).map(|(part, all)| [part, all].map(format_bytes).join(" of ")))
 }
 
 /// The memory that further servers may have.
 fn room(own: &HostUsage) -> Option<String> {
-    Some(bytes_in_words(own.bookable_memory_bytes?.saturating_sub(own.booked_memory_bytes)))
+    Some(format_bytes(own.bookable_memory_bytes?.saturating_sub(own.booked_memory_bytes)))
 }
 
 fn used_bytes(pool: &Pool) -> Option<u64> {
@@ -104,7 +104,7 @@ fn percent_used(pool: &Pool) -> Option<u64> {
     used_bytes(pool)?.saturating_mul(100).checked_div(pool.total_bytes?)
 }
 
-fn pool_in_words(pool: &Pool) -> String {
+fn pool_text(pool: &Pool) -> String {
     let space = pool
         .missing
         .as_ref()

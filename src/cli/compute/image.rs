@@ -4,7 +4,7 @@ use std::path::Path;
 
 use api_types::compute::{Image, PatchImage, PostImage};
 use clap::{Args, Subcommand};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
 use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
@@ -20,7 +20,7 @@ const TABLE: Table<Image, 5> = Table {
         let pools = image.places.iter().map(|place| format!("{}/{}", place.host.name, place.pool));
         [
             plain(&image.name),
-            bytes_in_words(image.size_bytes),
+            format_bytes(image.size_bytes),
             if image.offered_to_all { "all".to_owned() } else { plain(&image.offered_to.join(",")) },
             plain(&pools.collect::<Vec<_>>().join(",")),
             text_or_empty(image.source.as_ref()),

@@ -2,7 +2,7 @@
 
 use api_types::compute::{PatchVps, Vps};
 use clap::Args;
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::AllowedAddress;
 
 use super::{Amount, parse_size_or_zero, text_or_empty, word};
@@ -83,9 +83,9 @@ impl Limits {
 /// The rows of `server show` for a server's limits and its filter.
 pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let limits = [
-        vps.disk_bytes.map(|bytes| format!("{} of disk", bytes_in_words(bytes))),
+        vps.disk_bytes.map(|bytes| format!("{} of disk", format_bytes(bytes))),
         vps.processes.map(|count| format!("{count} processes")),
-        vps.swap_bytes.map(|bytes| format!("{} of swap", bytes_in_words(bytes))),
+        vps.swap_bytes.map(|bytes| format!("{} of swap", format_bytes(bytes))),
         vps.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
         vps.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each interface")),
     ];

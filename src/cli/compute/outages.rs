@@ -2,7 +2,7 @@
 
 use api_types::compute::Outage;
 use clap::Args;
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 
 use super::{List, format_time, query_string, underscores_to_spaces};
 use crate::Failure;
@@ -20,9 +20,9 @@ const TABLE: Table<Outage, 8> = Table {
             plain(&outage.server),
             plain(&outage.customer),
             format_time(&outage.from),
-            format!("{}{lasts}", seconds_in_words(outage.seconds)),
+            format!("{}{lasts}", format_seconds(outage.seconds)),
             format!("{}{planned}", underscores_to_spaces(&outage.cause)),
-            outage.lost_seconds.map(seconds_in_words).unwrap_or_default(),
+            outage.lost_seconds.map(format_seconds).unwrap_or_default(),
             outage.calls_cut.map(|calls| calls.to_string()).unwrap_or_default(),
             outage
                 .phones_back

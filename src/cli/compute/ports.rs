@@ -130,7 +130,7 @@ fn print_visits(name: &str, visits: &VpsPortVisits) {
     if !visits.phones.is_empty() {
         println!("its phones are at {}", plain(&visits.phones.join(", ")));
     }
-    if let Some(exposed) = exposed_in_words(name, visits) {
+    if let Some(exposed) = exposed_text(name, visits) {
         println!("anyone can reach {exposed}");
     }
 }
@@ -146,7 +146,7 @@ fn visitors_cell(visitors: &PortVisitors) -> String {
 }
 
 /// The ports at which the server answers everybody, with the command that closes them.
-fn exposed_in_words(name: &str, visits: &VpsPortVisits) -> Option<String> {
+fn exposed_text(name: &str, visits: &VpsPortVisits) -> Option<String> {
     let ports = Vec::from_iter(visits.ports.iter().filter(|port| port.exposed).map(|port| plain(&port.port)));
     (!ports.is_empty()).then(|| {
         let command = format!("palisade server ports {} --close {}", plain(name), ports.join(","));
@@ -174,7 +174,7 @@ pub(super) fn rows(vps: &Vps, visits: Option<&VpsPortVisits>) -> Vec<(&'static s
         )),
         OtherPorts::Other(_) => {}
     }
-    let exposed = visits.and_then(|visits| exposed_in_words(&vps.name, visits));
+    let exposed = visits.and_then(|visits| exposed_text(&vps.name, visits));
     vec![("ports", parts.join("; ")), ("anyone reaches", exposed.unwrap_or_default())]
 }
 

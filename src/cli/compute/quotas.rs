@@ -6,9 +6,9 @@ use api_types::compute::{
     PutCapacity,
 };
 use clap::{Args, Subcommand};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
-use super::{Amount, format_bytes, resource_path, submit};
+use super::{Amount, format_optional_bytes, resource_path, submit};
 use crate::ask::{Received, get};
 use crate::print::plain;
 use crate::table::Table;
@@ -25,9 +25,9 @@ const HOST_TABLE: Table<HostCapacity, 6> = Table {
             plain(&row.host.name),
             row.servers.to_string(),
             row.processors.map(|count| count.to_string()).unwrap_or_default(),
-            row.memory_bytes.map_or("unknown".to_owned(), bytes_in_words),
-            bytes_in_words(row.booked_memory_bytes),
-            format_bytes(left),
+            row.memory_bytes.map_or("unknown".to_owned(), format_bytes),
+            format_bytes(row.booked_memory_bytes),
+            format_optional_bytes(left),
         ]
     },
     empty: "no host can have virtual servers",
@@ -136,7 +136,7 @@ fn print_partition(partition: &PartitionQuotas) {
     let PartitionLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = partition.limits;
     let limits = [
         processes.map(|most| format!("{most} processes")),
-        swap_bytes.map(|most| format!("{} of swap", bytes_in_words(most))),
+        swap_bytes.map(|most| format!("{} of swap", format_bytes(most))),
         io_mbps.map(|most| format!("{most} MB/s on its disk")),
         bandwidth_mbps.map(|most| format!("{most} Mbps on each interface")),
     ];
@@ -154,29 +154,29 @@ fn print_partition(partition: &PartitionQuotas) {
         };
         println!("\n{state} since {}{reason}", super::format_time(since));
     }
-    let contents = partition.contents.as_ref().map(super::customers::contents_in_words).unwrap_or_default();
+    let contents = partition.contents.as_ref().map(super::customers::contents_text).unwrap_or_default();
     if !contents.is_empty() {
         println!("\n{}", contents.join("\n"));
     }
 }
 
 fn quota_rows(PartitionQuotas { quota, used, set, .. }: &PartitionQuotas) -> Vec<[String; 3]> {
-    let quotas = quota.as_ref().map(amounts_in_words);
+    let quotas = quota.as_ref().map(amounts_text);
     let row = |(place, (name, used)): (usize, (&str, String))| {
         let quota = quotas.as_ref().and_then(|all| all.get(place)).map(|(_, quota)| {
             if set.iter().any(|own| own == name) { quota.clone() } else { format!("{quota} (default)") }
         });
         [name.to_owned(), used, quota.unwrap_or("none".to_owned())]
     };
-    amounts_in_words(used).into_iter().enumerate().map(row).collect()
+    amounts_text(used).into_iter().enumerate().map(row).collect()
 }
 
-fn amounts_in_words(amounts: &Amounts) -> [(&'static str, String); 7] {
+fn amounts_text(amounts: &Amounts) -> [(&'static str, String); 7] {
     [
         ("servers", amounts.servers.to_string()),
-        ("memory", bytes_in_words(amounts.memory_bytes)),
+        ("memory", format_bytes(amounts.memory_bytes)),
         ("cpus", amounts.cpus.to_string()),
-        ("disk", bytes_in_words(amounts.disk_bytes)),
+        ("disk", format_bytes(amounts.disk_bytes)),
         ("addresses", amounts.addresses.to_string()),
         ("users", amounts.users.to_string()),
         ("roles", amounts.roles.to_string()),

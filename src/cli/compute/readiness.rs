@@ -2,7 +2,7 @@
 
 use api_types::compute::{
     AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, PutDefaults, Readiness, SafetyDefaults,
-    seconds_in_words,
+    format_seconds,
 };
 use clap::{Args, Subcommand};
 
@@ -21,7 +21,7 @@ const HOSTS: Table<HostReadiness, 5> = Table {
         let lost = match host.loss_seconds {
             _ if !host.no_copy.is_empty() => "all since the last backup".to_owned(),
             None | Some(0) => "nothing".to_owned(),
-            Some(seconds) => format!("the last {}", seconds_in_words(seconds)),
+            Some(seconds) => format!("the last {}", format_seconds(seconds)),
         };
         let [back, waiting, without] =
             [&host.fail_over, &host.require_person, &host.no_copy].map(|names| names.len().to_string());
@@ -95,10 +95,10 @@ fn print_answer(answer: &Readiness) {
     HOSTS.print_text(&answer.hosts);
     println!("");
     print_name_value_rows(&[
-        ("backups", backups_in_words(&answer.backups)),
+        ("backups", backups_text(&answer.backups)),
         ("tested", restore_tests_text(&answer.backups)),
-        ("alerts", alerts_in_words(&answer.alerts)),
-        ("defaults", defaults_in_words(&answer.defaults)),
+        ("alerts", alerts_text(&answer.alerts)),
+        ("defaults", defaults_text(&answer.defaults)),
     ]);
     if !answer.left_to_majority.is_empty() {
         println!("\nthese servers leave the network when their host loses the majority and its standbys:");
@@ -131,7 +131,7 @@ fn print_answer(answer: &Readiness) {
     }
 }
 
-fn backups_in_words(BackupReadiness { fresh, late, no_backup, outside, .. }: &BackupReadiness) -> String {
+fn backups_text(BackupReadiness { fresh, late, no_backup, outside, .. }: &BackupReadiness) -> String {
     match fresh.len() + late.len() + no_backup.len() {
         0 => "no server needs one".to_owned(),
         all => format!("{} of {all} fresh, {} outside the cluster", fresh.len(), outside.len()),
@@ -153,7 +153,7 @@ fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> Strin
     }
 }
 
-fn alerts_in_words(alerts: &AlertReadiness) -> String {
+fn alerts_text(alerts: &AlertReadiness) -> String {
     let proof = alerts
         .mail_accepted_at
         .as_ref()
@@ -171,7 +171,7 @@ fn alerts_in_words(alerts: &AlertReadiness) -> String {
     }
 }
 
-fn defaults_in_words(defaults: &SafetyDefaults) -> String {
+fn defaults_text(defaults: &SafetyDefaults) -> String {
     if !defaults.chosen {
         return "none yet; the safe ones come once all hosts are upgraded".to_owned();
     }
@@ -217,7 +217,7 @@ fn defaults(
         send(host, "PUT", "/readiness/defaults", &form)?
     };
     output::merge(&effect);
-    let shown = defaults_in_words(&SafetyDefaults {
+    let shown = defaults_text(&SafetyDefaults {
         chosen: effect.defaults.chosen || !only_shows,
         ..effect.defaults.clone()
     });

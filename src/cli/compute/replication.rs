@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
-use super::{NameArguments, format_bytes, format_seconds, submit};
+use super::{NameArguments, format_optional_bytes, format_seconds, submit};
 use crate::ask::send;
 use crate::print::plain;
 use crate::{Failure, Host, output};
@@ -114,7 +114,7 @@ fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
             .map(|cycle| format!("; the interval is only {}", format_seconds(cycle)));
         println!(
             "a full replication of {} needs about {}{}",
-            format_bytes(link.first_copy_bytes),
+            format_optional_bytes(link.first_copy_bytes),
             format_seconds(seconds),
             longer.unwrap_or_default()
         );

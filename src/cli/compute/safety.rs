@@ -1,7 +1,7 @@
 //! A server's safety: the options of `server add` and `server set`, its rows in `server show`, and
 //! `server copy` and `server backup`.
 
-use api_types::compute::{Fence, PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, seconds_in_words};
+use api_types::compute::{Fence, PatchVps, RunsStarted, ServerSurvival, SurvivalFate, Vps, format_seconds};
 use clap::Args;
 
 use super::vps::VpsWaitArguments;
@@ -73,7 +73,7 @@ pub(super) fn copy_now(target: &VpsWaitArguments, verb: &str) -> Result<(), Fail
 fn outcome_text(own: &ServerSurvival) -> String {
     let (to, reason) =
         (text_or_empty(own.to.as_ref().map(|to| &to.name)), text_or_empty(own.reason.as_ref()));
-    let age = seconds_in_words(own.loss_seconds.unwrap_or_default());
+    let age = format_seconds(own.loss_seconds.unwrap_or_default());
     let is_shared = own.loss_seconds == Some(0);
     match own.fate {
         SurvivalFate::FailsOver if is_shared => format!("it fails over to {to}, and loses no write"),
@@ -91,7 +91,7 @@ fn outcome_text(own: &ServerSurvival) -> String {
     }
 }
 
-fn fence_in_words(vps: &Vps) -> String {
+fn fence_text(vps: &Vps) -> String {
     match &vps.fence {
         Some(Fence::Gateway) => {
             "gateway: it stays on the network while its host hears the gateway".to_owned()
@@ -115,13 +115,13 @@ pub(super) fn rows(vps: &Vps, survival: Option<&ServerSurvival>) -> Vec<(&'stati
     let settings = settings.into_iter().filter(|(_, value)| !["", "default"].contains(value));
     let copied = own
         .copied_every_minutes
-        .map(|minutes| format!("every {}", seconds_in_words(u64::from(minutes) * 60)));
+        .map(|minutes| format!("every {}", format_seconds(u64::from(minutes) * 60)));
     let asked = vps.answers_standbys.map(|answers| {
         format!("it {} on the phones' network", if answers { "answers" } else { "is silent" })
     });
     vec![
         ("if its host dies", survival.map(outcome_text).unwrap_or_default()),
-        ("fence", fence_in_words(vps)),
+        ("fence", fence_text(vps)),
         ("standbys find", asked.unwrap_or_default()),
         ("backup tested", vps.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
         (

@@ -6,13 +6,13 @@ use api_types::compute::{
     SyncKind, TaskState, VpsTask,
 };
 use clap::{Args, Subcommand};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use serde::{Deserialize, Serialize};
 
 use super::failover::{self, Failover};
 use super::tasks::{self, Wait, poll};
 use super::{
-    List, NameArguments, format_bytes, format_millis, format_seconds, format_time, get_items,
+    List, NameArguments, format_optional_bytes, format_millis, format_seconds, format_time, get_items,
     print_name_value_rows, problem_text, resource_path, short_id, submit, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
@@ -60,7 +60,7 @@ const RUN_TABLE: Table<Run, 7> = Table {
             format_time(&run.started_at),
             underscores_to_spaces(&run.state),
             format_millis(run.duration_ms),
-            bytes_in_words(run.bytes),
+            format_bytes(run.bytes),
             tasks::format_rate(run.rate.as_ref()),
             run.skipped_because.as_ref().map(underscores_to_spaces).or(missed).unwrap_or_default(),
         ]
@@ -81,9 +81,9 @@ const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
             sync.to_owned(),
             underscores_to_spaces(&task.state),
             super::shown::format_addresses(task.addresses.iter()),
-            format_bytes(task.memory_bytes),
+            format_optional_bytes(task.memory_bytes),
             text_or_empty(task.template.as_ref()),
-            format_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
+            format_optional_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
             tasks::format_rate(task.rate.as_ref()),
             format_millis(task.duration_ms),
         ]
@@ -347,7 +347,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
 
 fn print_run(run: &Run, tasks: &[VpsTask]) {
     let (id, state) = (short_id(&run.id), underscores_to_spaces(&run.state));
-    println!("run {id}: {state}, {} in {}", bytes_in_words(run.bytes), format_millis(run.duration_ms));
+    println!("run {id}: {state}, {} in {}", format_bytes(run.bytes), format_millis(run.duration_ms));
     let routine =
         run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());
     if 0 < routine {

@@ -2,7 +2,7 @@
 //! `server phones`.
 
 use api_types::compute::{
-    FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, seconds_in_words,
+    FailingAccount, PatchVps, Phone, PhoneList, Service, Trunks, Vps, WantedState, format_seconds,
 };
 use clap::Args;
 use log_format::event::HealthCheckSetting;
@@ -119,13 +119,13 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
     let restarts = if vps.restart_when_silent { ", restarted when silent" } else { "" };
     let check = format!("{}{restarts}", plain(&vps.check));
     let mut rows =
-        Vec::from_iter((vps.wanted == WantedState::Running).then(|| ("service", in_words(&vps.service))));
+        Vec::from_iter((vps.wanted == WantedState::Running).then(|| ("service", describe(&vps.service))));
     rows.extend(
         vps.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
     rows.extend(vps.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
     rows.extend(vps.unreachable.as_ref().map(|own| ("unreachable", plain(&own.detail))));
-    rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::in_words(&vps.forwards))));
+    rows.extend((!vps.forwards.is_empty()).then(|| ("forwards", super::forwards::describe(&vps.forwards))));
     rows.extend(
         (!vps.certificate_names.is_empty())
             .then(|| ("certificate", plain(&vps.certificate_names.join(", ")))),
@@ -172,7 +172,7 @@ pub(super) fn rows(vps: &Vps) -> Vec<(&'static str, String)> {
 
 /// How long phones could be away, and how to shorten that.
 fn time_away(seconds: u32) -> String {
-    let time = format!("up to {} after a restart or a move", seconds_in_words(seconds.into()));
+    let time = format!("up to {} after a restart or a move", format_seconds(seconds.into()));
     if seconds <= SHORT_REGISTRATION_SECONDS {
         return time;
     }
@@ -185,7 +185,7 @@ pub(super) fn phones_cell(service: &Service) -> String {
     known.or(service.at_least_phones.map(|count| format!("{count}+"))).unwrap_or_default()
 }
 
-fn in_words(service: &Service) -> String {
+fn describe(service: &Service) -> String {
     let count = |count: Option<u32>, one, many| {
         count.map_or(format!("{many} unknown"), |count| counted(count.into(), one, many))
     };

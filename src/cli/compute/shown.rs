@@ -7,11 +7,11 @@ use api_types::compute::{
     BackupExclusion, CheckState, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Vps,
     VpsNic, VpsPortVisits, VpsProcess, VpsRecovery, VpsStop, VpsTask, VpsWithUsage, WantedState,
 };
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
 use super::tasks::poll;
 use super::{
-    format_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time,
+    format_optional_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
 use crate::ask::{Received, get};
@@ -47,7 +47,7 @@ pub(super) const SERVER_TABLE: Table<Vps, 12> = Table {
             plain(vps.engine.as_str()),
             format_addresses(all_addresses(vps)),
             text_or_empty(vps.mac.as_ref()),
-            bytes_in_words(vps.memory_bytes),
+            format_bytes(vps.memory_bytes),
             super::service::phones_cell(&vps.service),
             vps.service.calls.map(|count| count.to_string()).unwrap_or_default(),
             plain(&vps.partition),
@@ -83,7 +83,7 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             plain(&point.host.name),
             if point.repository.is_some() { "(repository)".to_owned() } else { plain(&point.pool) },
             kept,
-            format_bytes(point.size_bytes),
+            format_optional_bytes(point.size_bytes),
             point.check.as_ref().map_or_else(String::new, |check| {
                 match check.at.as_ref().filter(|_| check.state == CheckState::Passed) {
                     Some(at) => format!("passed {}", format_time(at)),
@@ -99,7 +99,7 @@ const PROCESS_TABLE: Table<VpsProcess, 4> = Table {
     headings: ["PID", "CPU", "MEMORY", "PROCESS"],
     row: |process| {
         let cpu = format!("{:.1} %", process.cpu_percent);
-        [process.id.to_string(), cpu, bytes_in_words(process.memory_bytes), plain(&process.name)]
+        [process.id.to_string(), cpu, format_bytes(process.memory_bytes), plain(&process.name)]
     },
     empty: "",
 };
@@ -218,7 +218,7 @@ pub(super) fn print_vps_details(
 ) {
     let VpsWithUsage { vps, storage, load, survival } = shown;
     let some = |count: Option<u64>, after: &str| {
-        count.map(|count| format!(", {} {after}", bytes_in_words(count))).unwrap_or_default()
+        count.map(|count| format!(", {} {after}", format_bytes(count))).unwrap_or_default()
     };
     let used = some(storage.referenced_bytes, "used")
         + &some(storage.exclusive_bytes, "not shared")
@@ -247,7 +247,7 @@ pub(super) fn print_vps_details(
         ("host", plain(&vps.host.name)),
         ("customer", plain(&vps.partition)),
         ("engine", format!("{}, from {}", plain(vps.engine.as_str()), plain(&vps.template))),
-        ("memory", format!("{}{in_use}", bytes_in_words(vps.memory_bytes))),
+        ("memory", format!("{}{in_use}", format_bytes(vps.memory_bytes))),
         ("processors", vps.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),
         (
             "storage",

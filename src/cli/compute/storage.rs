@@ -14,7 +14,7 @@ use api_types::compute::{
 };
 use clap::{Args, Subcommand};
 use config::Config;
-use engine_protocol::{EngineRequest, EngineResponse, bytes_in_words};
+use engine_protocol::{EngineRequest, EngineResponse, format_bytes};
 use engines::Client;
 use log_format::event::HostCapabilities;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, WithItems, format_bytes, format_missing_prerequisite, get_items, parse_size,
+    List, NameArguments, WithItems, format_optional_bytes, format_missing_prerequisite, get_items, parse_size,
     resource_path, word,
 };
 use crate::ask::{Received, get, send, send_empty};
@@ -62,7 +62,7 @@ const POOL_TABLE: Table<PoolOfHost, 7> = Table {
         let nearly_full = pool.nearly_full.then(|| "nearly full".to_owned());
         let problem =
             pool.missing.as_ref().map(format_missing_prerequisite).or(nearly_full).unwrap_or_default();
-        [host, name, kind, format_bytes(pool.total_bytes), format_bytes(pool.free_bytes), location, problem]
+        [host, name, kind, format_optional_bytes(pool.total_bytes), format_optional_bytes(pool.free_bytes), location, problem]
     },
     empty: "no pools",
 };
@@ -183,7 +183,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
             let form = PatchPool { host: on.clone(), loop_bytes: *to };
             let started = send(host, "PATCH", &resource_path("storage/pools", pool), &form)?;
-            wait_and_print(&WAIT, host, &started, &format!("grew the pool {pool} to {}", bytes_in_words(*to)))
+            wait_and_print(&WAIT, host, &started, &format!("grew the pool {pool} to {}", format_bytes(*to)))
         }
         Command::Scrub { pool: PoolArguments { pool, on, host }, wait } => {
             let path = resource_path("storage/pools", pool) + "/scrub";

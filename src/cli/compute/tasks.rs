@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    List, format_bytes, format_millis, format_time, get_items, idle, of_servers, print_name_value_rows,
+    List, format_optional_bytes, format_millis, format_time, get_items, idle, of_servers, print_name_value_rows,
     problem_text, resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
 };
 use crate::ask::get;
@@ -164,9 +164,9 @@ pub(super) fn format_task_detail(task: &VpsTask) -> String {
     }
     let is_open = task.state == TaskState::Running;
     let data = match (task.done_bytes, task.total_bytes) {
-        (None, _) => format_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
-        (done, None) => format_bytes(done),
-        (done, total) => format!("{} of {}", format_bytes(done), format_bytes(total)),
+        (None, _) => format_optional_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
+        (done, None) => format_optional_bytes(done),
+        (done, total) => format!("{} of {}", format_optional_bytes(done), format_optional_bytes(total)),
     };
     let parts = [
         if task.automatic { "automatic failover".to_owned() } else { String::new() },

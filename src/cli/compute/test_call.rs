@@ -94,7 +94,7 @@ fn figures(call: &TestCall) -> Vec<(&'static str, String)> {
 /// The rows of `server show`. An older host has none.
 pub(super) fn rows(host: &Host, vps: &Vps) -> Vec<(&'static str, String)> {
     let Ok(calls) = get::<VpsTestCalls>(host, &path_of(&vps.id)) else { return Vec::new() };
-    let in_words = |call: TestCall| {
+    let describe = |call: TestCall| {
         let verdict = if call.works { "worked" } else { "failed" };
         format!("{verdict} at {}: {}", format_time(&call.at), plain(&call.detail))
     };
@@ -105,7 +105,7 @@ pub(super) fn rows(host: &Host, vps: &Vps) -> Vec<(&'static str, String)> {
             "test account",
             account.map(|(name, echo)| plain(&format!("{name}, echo at {echo}"))).unwrap_or_default(),
         ),
-        ("test call", calls.last.map_or_else(|| without_call.to_owned(), in_words)),
-        ("call in restore test", calls.last_of_copy.map(in_words).unwrap_or_default()),
+        ("test call", calls.last.map_or_else(|| without_call.to_owned(), describe)),
+        ("call in restore test", calls.last_of_copy.map(describe).unwrap_or_default()),
     ]
 }

@@ -2,7 +2,7 @@
 
 use api_types::compute::{MonthUsage, PutUsageTimeZone, UsageRow};
 use clap::{Args, ValueEnum};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{query_string, submit};
@@ -37,8 +37,8 @@ const TABLE: Table<UsageRow, 12> = Table {
             format!("{:.2}", row.memory_gib_hours),
             format!("{:.2}", row.disk_gib_hours),
             format!("{:.2}", row.backup_gib_hours),
-            bytes_in_words(row.received_bytes),
-            bytes_in_words(row.sent_bytes),
+            format_bytes(row.received_bytes),
+            format_bytes(row.sent_bytes),
             most(row.most_phones),
             most(row.most_calls),
             row.availability_percent

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use engine_protocol::{POOL_LABEL, bytes_in_words};
+use engine_protocol::{POOL_LABEL, format_bytes};
 use rustix::fs::{OFlags, major, minor};
 
 use super::machine;
@@ -66,7 +66,7 @@ impl Disk {
             bail!("'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first");
         }
         ensure!(self.fact("ro") != "1", "'{path}' is read-only");
-        let [size, least] = [self.bytes(), MIN_BYTES].map(bytes_in_words);
+        let [size, least] = [self.bytes(), MIN_BYTES].map(format_bytes);
         ensure!(MIN_BYTES <= self.bytes(), "'{path}' has {size}, and a pool needs {least}");
         Ok(())
     }
@@ -102,7 +102,7 @@ impl Disk {
     }
 
     pub(super) fn description(&self) -> String {
-        format!("{}  {}  {}", self.path, bytes_in_words(self.bytes()), self.fact("device/model"))
+        format!("{}  {}  {}", self.path, format_bytes(self.bytes()), self.fact("device/model"))
     }
 
     fn bytes(&self) -> u64 {

@@ -1,7 +1,7 @@
 //! `alerts.md`, from the table of the kinds of alerts.
 
 use log_format::event::Severity;
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 use projections::alerts::AlertKind;
 
 use super::doc_comments::{comment_of, members};
@@ -27,7 +27,7 @@ fn row(kind: AlertKind, meaning: &str) -> String {
     let delay = match kind.patience() {
         None => "set-up".to_owned(),
         Some(patience) if patience.is_zero() => "none".to_owned(),
-        Some(patience) => seconds_in_words(patience.as_secs()),
+        Some(patience) => format_seconds(patience.as_secs()),
     };
     format!("| `{}` | {} | {meaning}{dismissal} | {delay} |\n", kind.name(), kind.title())
 }

@@ -4,10 +4,10 @@ use log_format::event::{
     BlockScope, CallRetention, DEFAULT_PROCESSES, Defaults, Notifications, Resource, Retention, Rule,
     RuleMode, Text,
 };
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 use projections::decide::{
     Compute, DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS, DEFAULT_GRACE, DEFAULT_KEEP_DAYS, DEFAULT_MEMORY,
-    DEFAULT_POINTS_KEPT, Settings, amount_in_words, default_quota,
+    DEFAULT_POINTS_KEPT, Settings, amount_text, default_quota,
 };
 
 use super::{check_page, configuration, table_head};
@@ -50,7 +50,7 @@ impl Table {
 fn firewall(table: &mut Table) {
     let settings = Settings::default();
     let ports = listed(settings.sip_ports.iter().map(ToString::to_string));
-    let block_times = listed(settings.block_seconds.iter().copied().map(seconds_in_words));
+    let block_times = listed(settings.block_seconds.iter().copied().map(format_seconds));
     let agents = listed(settings.blocked_user_agents.iter().map(Text::visible));
     let fraud_mode = RuleMode::standard(Rule::AccountFraud);
     table.area = "Firewall";
@@ -73,8 +73,8 @@ fn firewall(table: &mut Table) {
 fn failover(table: &mut Table) {
     let defaults = Defaults::SAFE;
     let config = configuration::minimal();
-    let lease = seconds_in_words(config.lease_seconds.into());
-    let long_lease = seconds_in_words(config.long_lease_seconds.into());
+    let lease = format_seconds(config.lease_seconds.into());
+    let long_lease = format_seconds(config.long_lease_seconds.into());
     table.area = "Failover";
     table.command("Replication interval", minutes(defaults.copy_minutes), "readiness defaults --copy-every");
     table.command("Failover when a host is down", defaults.failover.name(), "readiness defaults --failover");
@@ -100,8 +100,8 @@ fn backups(table: &mut Table) {
 }
 
 fn servers(table: &mut Table) {
-    let grace = seconds_in_words(DEFAULT_GRACE.into());
-    let deadline = seconds_in_words(DEFAULT_DEADLINE_SECONDS.into());
+    let grace = format_seconds(DEFAULT_GRACE.into());
+    let deadline = format_seconds(DEFAULT_DEADLINE_SECONDS.into());
     let overcommitment = format!("{} %", Compute::default().memory_percent());
     table.area = "Servers";
     table.command("Memory of a server", bytes(DEFAULT_MEMORY), "server set --memory");
@@ -124,14 +124,14 @@ fn quotas(table: &mut Table) {
             Resource::Users => "Quota of users",
             Resource::Roles => "Quota of custom roles",
         };
-        let quota = amount_in_words(resource, default_quota(resource));
+        let quota = amount_text(resource, default_quota(resource));
         table.command(what, quota, &format!("customer set --{}", resource.name()));
     }
 }
 
 fn records(table: &mut Table) {
     let calls = CallRetention::USUAL;
-    let attack_retention = seconds_in_words(configuration::minimal().log.retention.as_secs());
+    let attack_retention = format_seconds(configuration::minimal().log.retention.as_secs());
     table.area = "Records";
     table.command("Retention of SIP messages", days(calls.message_days), "calls keep --message-days");
     table.command("Retention of call records", days(calls.summary_days), "calls keep --summary-days");
@@ -142,7 +142,7 @@ fn records(table: &mut Table) {
 fn mail(table: &mut Table) {
     let notifications = Notifications::default();
     let each_attack = on_or_off(notifications.each_attack);
-    let patience = seconds_in_words(configuration::minimal().alert_patience.as_secs());
+    let patience = format_seconds(configuration::minimal().alert_patience.as_secs());
     table.area = "Mail";
     table.command("A mail for each attack", each_attack, "notifications set --each-attack");
     table.command("Time of the daily summary", notifications.daily_at(), "notifications set --daily");
@@ -159,7 +159,7 @@ fn on_or_off(is_on: bool) -> &'static str {
 
 fn minutes(count: Option<u16>) -> String {
     match count {
-        Some(count) => seconds_in_words(60 * u64::from(count)),
+        Some(count) => format_seconds(60 * u64::from(count)),
         None => "off".to_owned(),
     }
 }
@@ -169,5 +169,5 @@ fn days(count: u16) -> String {
 }
 
 fn bytes(count: u64) -> String {
-    amount_in_words(Resource::Memory, count)
+    amount_text(Resource::Memory, count)
 }

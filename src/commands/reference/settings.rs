@@ -1,7 +1,7 @@
 //! `settings.md`, from the OpenAPI document and the doc comments of rules, presets and policies.
 
 use log_format::event::{Rule, RuleMode};
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 use projections::decide::Preset;
 use sensors::{Limit, Policy, Rate};
 use serde::Deserialize;
@@ -83,15 +83,15 @@ fn policy_limits() -> String {
         // Only a preset sets the switches among the limits.
         let default = &defaults[&key.name];
         if !default.is_boolean() {
-            text.push_str(&format!("| `{}` | {} | {} |\n", key.name, limit_in_words(default), key.comment));
+            text.push_str(&format!("| `{}` | {} | {} |\n", key.name, limit_text(default), key.comment));
         }
     }
     text
 }
 
-fn limit_in_words(value: &Value) -> String {
+fn limit_text(value: &Value) -> String {
     if let Ok(limit) = Limit::deserialize(value) {
-        return format!("{} in {}", limit.count, seconds_in_words(limit.within.as_secs()));
+        return format!("{} in {}", limit.count, format_seconds(limit.within.as_secs()));
     }
     if let Ok(rate) = Rate::deserialize(value) {
         let per_minute = 60_000 / rate.every.as_millis();

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use engine_protocol::{Contents, bytes_in_words};
+use engine_protocol::{Contents, format_bytes};
 use log_format::event::{Problem, VpsOption};
 
 use super::{bitmaps, boot, cloud_init, convert, identity, iso};
@@ -60,7 +60,7 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     }
     let size = disk_bytes(&draft.join(DISK))?;
     if let Some(wanted) = VpsOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
-        let (wanted, size) = (bytes_in_words(*wanted), bytes_in_words(size));
+        let (wanted, size) = (format_bytes(*wanted), format_bytes(size));
         return Err(invalid(format!(
             "the image's disk has {size}, and cannot shrink to {wanted}; leave the size out"
         )));

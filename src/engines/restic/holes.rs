@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::Problem;
 
 use crate::context::CallContext;
@@ -45,7 +45,7 @@ pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContex
         return Ok(());
     }
     let name = quoted(Path::new("/").join(largest.1.strip_prefix(&top).unwrap_or(&largest.1)).display());
-    let [read, held, size] = [read, held, largest.0].map(bytes_in_words);
+    let [read, held, size] = [read, held, largest.0].map(format_bytes);
     Err(invalid(format!(
         "restic would read {read} from a volume of {held}; remove or shorten the sparse file {name}, which has {size}"
     )))

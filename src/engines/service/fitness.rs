@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use engine_protocol::{Needs, RunConfig, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{RecoveryPointId, VpsId};
@@ -94,7 +94,7 @@ impl Service {
         };
         let need = copied.saturating_add(SPARE_BYTES);
         if free < need {
-            let (free, need) = (bytes_in_words(free), bytes_in_words(need));
+            let (free, need) = (format_bytes(free), format_bytes(need));
             let detail =
                 format!("the pool {name} has {free} free, and about {need} are needed; make room in it");
             return Err(Problem::new(ProblemCode::NoSpace, detail));
@@ -122,8 +122,8 @@ fn check_memory(need: u64) -> Result<(), Problem> {
         Some(available) if available < need => Err(missing(format!(
             "the server has {} of memory, and only {} are available; \
              stop another server, or give this one less",
-            bytes_in_words(need),
-            bytes_in_words(available)
+            format_bytes(need),
+            format_bytes(available)
         ))),
         Some(_) | None => Ok(()),
     }

@@ -3,7 +3,7 @@
 
 use std::{fs, thread};
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use engine_protocol::{RunConfig, Running};
 use log_format::event::{EngineKind, Problem, ProblemCode};
 
@@ -161,7 +161,7 @@ impl Service {
         if pause == Pause::Write {
             let free = self.free_bytes(pool)?;
             if free < SPARE_BYTES {
-                let (pool, need) = (quoted(pool), bytes_in_words(SPARE_BYTES));
+                let (pool, need) = (quoted(pool), format_bytes(SPARE_BYTES));
                 let detail =
                     format!("paused: the pool is full; the server goes on once {pool} has {need} free");
                 return Err(Problem::new(ProblemCode::NoSpace, detail));

@@ -13,7 +13,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
@@ -76,7 +76,7 @@ impl Qcow2 {
         if need <= free {
             return Ok(());
         }
-        let (free, need) = (bytes_in_words(free), bytes_in_words(need));
+        let (free, need) = (format_bytes(free), format_bytes(need));
         let detail = format!(
             "the pool has {free} free, and a snapshot of this disk needs about {need}; \
              make room in the pool"

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode};
 
 use super::Capacity;
@@ -38,7 +38,7 @@ impl Capacity {
         if bytes < self.spare_bytes() {
             return Ok(());
         }
-        let [free, reserve] = [self.free_bytes, self.reserve_bytes()].map(bytes_in_words);
+        let [free, reserve] = [self.free_bytes, self.reserve_bytes()].map(format_bytes);
         let detail = format!(
             "{what} does not fit into the pool, which has {free} free and must keep {reserve}; \
              make room in the pool, or choose a larger one"

@@ -6,7 +6,7 @@ use std::io::{self, BufRead, Read, Seek, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 
 use super::frame::{self, Message, Plan};
@@ -142,7 +142,7 @@ fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Prob
     let need = estimate.saturating_add(estimate / 5);
     pool.spare_bytes().checked_sub(need.saturating_add(promised)).ok_or_else(|| {
         let [free, need, reserve, kept] =
-            [pool.free_bytes, need, pool.reserve_bytes(), promised].map(bytes_in_words);
+            [pool.free_bytes, need, pool.reserve_bytes(), promised].map(format_bytes);
         let mut detail =
             format!("the target has {free} free, about {need} needed beside its reserve of {reserve}");
         if 0 < promised {

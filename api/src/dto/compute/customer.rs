@@ -51,7 +51,7 @@ pub(crate) fn partition_address(
 fn block_cause(cause: Cause) -> BlockCause {
     let shown = BlockCause {
         kind: cause.name().into(),
-        sentence: format!("{}.", cause.in_words()),
+        sentence: format!("{}.", cause.describe()),
         ..BlockCause::default()
     };
     let Cause::Attack { rule, count, victim } = cause else { return shown };
@@ -68,7 +68,7 @@ pub(crate) fn partition_block(
     country: Option<log_format::event::Country>,
 ) -> PartitionBlock {
     PartitionBlock {
-        address: network_in_words(block.row.network()),
+        address: network_text(block.row.network()),
         port: block.row.scope.port(),
         system: block.row.system().map(|system| system.to_string()),
         country: country.map(|country| country.to_string()),
@@ -94,7 +94,7 @@ pub(crate) fn forgotten_line(line: read::ForgottenLine<'_>) -> ForgottenLine {
 
 pub(crate) fn partition_list_entry((network, entry): (IpNet, &PartitionEntry)) -> PartitionListEntry {
     let (since, until) = (entry.since.into(), entry.until.map(Time::from));
-    PartitionListEntry { network: network_in_words(network), since, until, note: entry.note.visible() }
+    PartitionListEntry { network: network_text(network), since, until, note: entry.note.visible() }
 }
 
 pub(crate) fn partition_countries(geo: &GeoProtection, has_database: bool) -> PartitionCountries {
@@ -106,7 +106,7 @@ pub(crate) fn partition_countries(geo: &GeoProtection, has_database: bool) -> Pa
     }
 }
 
-fn network_in_words(network: IpNet) -> String {
+fn network_text(network: IpNet) -> String {
     let single: Option<IpAddr> = (network.prefix_len() == network.max_prefix_len()).then(|| network.addr());
     single.map_or_else(|| network.to_string(), |address| address.to_string())
 }

@@ -2,7 +2,7 @@
 //! waits for.
 
 use api_types::Time;
-use api_types::compute::{FailoverState, TaskWait, VpsFailover, WaitCode, seconds_in_words};
+use api_types::compute::{FailoverState, TaskWait, VpsFailover, WaitCode, format_seconds};
 use log_format::event::{JobKind, Step};
 use log_format::time::Timestamp;
 use projections::decide::{Job, OutageReason, Vps};
@@ -30,7 +30,7 @@ impl ComputeView<'_> {
                 )
             }
             Ok(at) => {
-                let age = at.point.map(|point| seconds_in_words(self.now.since(point.taken_at).as_secs()));
+                let age = at.point.map(|point| format_seconds(self.now.since(point.taken_at).as_secs()));
                 let data = age.map_or_else(
                     || "with every write".to_owned(),
                     |age| format!("from a recovery point that is {age} old"),
@@ -46,7 +46,7 @@ impl ComputeView<'_> {
                     format!("it fails over to host {to} once its lease has ended, {data}")
                 }
             }
-            Err(hold) => escape_for_display(&self.hold_in_words(vps, hold)),
+            Err(hold) => escape_for_display(&self.hold_text(vps, hold)),
         };
         Some(VpsFailover {
             state: if outcome.is_ok() { FailoverState::Waiting } else { FailoverState::Held },
@@ -99,7 +99,7 @@ impl ComputeView<'_> {
             }
         };
         let seconds = latest.since(self.now).as_secs().max(1);
-        let ((wait, cause), left) = (wait_for_host(code, name), seconds_in_words(seconds));
+        let ((wait, cause), left) = (wait_for_host(code, name), format_seconds(seconds));
         let sentence = match until {
             Some(end) => {
                 format!("{cause}; the takeover waits {left} for the end of the lease, until {}", moment(end))

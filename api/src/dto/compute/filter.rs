@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use api_types::compute::FilteredPackets;
 use log_format::event::{AddressFilter, Filtered, Opening};
 use projections::decide;
-use projections::read::filtered_in_words;
+use projections::read::filtered_text;
 
 use super::ComputeView;
 
@@ -16,7 +16,7 @@ impl ComputeView<'_> {
             kind: packet.name().into(),
             value: packet.value(),
             dropped: drops || packet.is_always_dropped(),
-            what: filtered_in_words(packet),
+            what: filtered_text(packet),
             remedy: self.command_that_allows(vps, packet),
         };
         self.compute.filtered_packets(vps).map(shown).collect()

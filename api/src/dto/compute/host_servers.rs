@@ -24,7 +24,7 @@ impl<'a> ComputeView<'a> {
         let progress = self.compute.drain_progress(host).into_iter().filter(|(vps, _)| is_seen(vps));
         let dependents = self.compute.dependents_of(host).into_iter().filter(|(vps, ..)| is_seen(vps));
         let dependent = |(vps, address, why): (&Vps, IpAddr, Dependence)| {
-            let (detail, remedy) = self.dependence_in_words(host, vps, address, why);
+            let (detail, remedy) = self.dependence_text(host, vps, address, why);
             let (code, address) = (why.name().into(), address.to_string());
             HostDependent {
                 vps: vps.id.to_string(),

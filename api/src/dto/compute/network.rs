@@ -7,8 +7,8 @@ use api_types::compute::{
 use log_format::event;
 use log_format::ids::HostId;
 use projections::alerts::{
-    exposure_in_words, forwards_lost_in_words, move_warning_in_words, names_lost_in_words,
-    unreachable_in_words,
+    exposure_text, forwards_lost_text, move_warning_text, names_lost_text,
+    unreachable_text,
 };
 use projections::decide::{TunnelState, Vps};
 
@@ -45,7 +45,7 @@ impl ComputeView<'_> {
             hosts: pair.map(|host| self.host(host)).into(),
             state: state.name().into(),
             detail: (state == TunnelState::Exposed).then(|| {
-                let (_, cause, remedy) = exposure_in_words(*self, pair);
+                let (_, cause, remedy) = exposure_text(*self, pair);
                 format!("{cause}; {remedy}")
             }),
         };
@@ -114,7 +114,7 @@ impl ComputeView<'_> {
 
     pub(super) fn unreachable(self, vps: &Vps) -> Option<Unreachable> {
         let (address, cause) = self.compute.unreachable(vps)?;
-        let detail = unreachable_in_words(vps, address, cause);
+        let detail = unreachable_text(vps, address, cause);
         Some(Unreachable { code: cause.name().into(), address: address.to_string(), detail })
     }
 
@@ -125,7 +125,7 @@ impl ComputeView<'_> {
             .map(|(warning, network)| MoveWarning {
                 code: warning.name().into(),
                 network: network.name.clone(),
-                detail: move_warning_in_words(*self, vps, warning, network),
+                detail: move_warning_text(*self, vps, warning, network),
             })
             .collect()
     }
@@ -184,7 +184,7 @@ impl ComputeView<'_> {
 /// What a server has come without; `None` if nothing.
 pub(crate) fn lost_reachability(vps: &Vps) -> Option<api_types::compute::LostReachability> {
     let words =
-        [forwards_lost_in_words(vps), names_lost_in_words(vps, &vps.lost.names)].into_iter().flatten();
+        [forwards_lost_text(vps), names_lost_text(vps, &vps.lost.names)].into_iter().flatten();
     (!vps.lost.is_empty()).then(|| api_types::compute::LostReachability {
         forwards: vps.lost.outside().map(ToString::to_string),
         names: vps.lost.names.clone(),

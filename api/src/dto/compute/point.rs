@@ -94,6 +94,6 @@ impl ComputeView<'_> {
 
     pub(super) fn exposure(self, vps: &Vps) -> Option<VpsExposure> {
         let gap = self.compute.protection_gap(vps)?;
-        Some(VpsExposure { code: gap.name().into(), detail: self.gap_in_words(&gap) })
+        Some(VpsExposure { code: gap.name().into(), detail: self.gap_text(&gap) })
     }
 }

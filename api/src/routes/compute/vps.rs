@@ -3,7 +3,7 @@
 use api_types::compute::{
     self as dto, PatchVps, PostVps, PostVpsClone, PostVpsStop, PostWhenIdle, PutVpsMac, VpsProtection,
 };
-use engine_protocol::{GuestSetup, bytes_in_words};
+use engine_protocol::{GuestSetup, format_bytes};
 use http::StatusCode;
 use log_format::event::{
     BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, VpsOption,
@@ -227,12 +227,12 @@ async fn refuse_disk_below_data(call: &mut Call, id: VpsId, wanted: Option<u64>)
     let Some(host) = host else { return Ok(()) };
     let why = match counted_data(&call.app.clone(), host, id).await {
         Some(data) if data <= wanted => return Ok(()),
-        Some(data) => format!("is less than the server's data, {}; remove files first", bytes_in_words(data)),
+        Some(data) => format!("is less than the server's data, {}; remove files first", format_bytes(data)),
         None => {
             "may be less than the server's data, which its host has not counted yet; try again".to_owned()
         }
     };
-    Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", bytes_in_words(wanted))))
+    Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", format_bytes(wanted))))
 }
 
 /// The bytes that a server has now. Its host counts them in the background once it is asked.

@@ -39,7 +39,7 @@ pub use customers::first_server::NoCopiesReason;
 pub use customers::lifecycle::Contents;
 pub use customers::partition_lists::MAX_PARTITION_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;
-pub use customers::quotas::{amount_in_words, default_quota};
+pub use customers::quotas::{amount_text, default_quota};
 pub(in crate::decide) use customers::removal::keep_partition;
 pub(in crate::decide) use dispatch::decide;
 pub use failover::automatic::{COLD_START_WAIT, FailoverHold, MAX_FAILOVERS_AN_HOUR};
@@ -54,7 +54,7 @@ pub use jobs::updates::{DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, M
 pub use networks::encryption::{TunnelState, obstacle_text};
 pub use networks::following::{Dependence, Follows, MoveWarning, Unreachable};
 pub use networks::paths::{PathTrouble, ProbeVerdict};
-pub use servers::certificates::{check_acme, foreign_name_in_words, plain_dns_name};
+pub use servers::certificates::{check_acme, foreign_name_text, plain_dns_name};
 pub use servers::deletion::KEPT_FOR;
 pub use servers::dialling::HomeSource;
 pub use servers::outages::ServiceReport;
@@ -67,7 +67,7 @@ pub use servers::test_calls::{
 pub use servers::tolls::TollGap;
 pub use sites::guards::dropped_settings;
 pub use sites::pairing::{DEFAULT_KEEP_DAYS, INVITATION_LASTS};
-pub use sites::points::{MAX_OFFERS, quota_in_words};
+pub use sites::points::{MAX_OFFERS, quota_text};
 pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::batches::Batch;
 pub use state::certificates::{Certificate, CertificateRecord};

@@ -1,6 +1,6 @@
 //! Validates the names, paths and numbers in commands about virtual servers.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{ReplicationInterval, OwnRules};
 
 use crate::decide::Refused;
@@ -54,7 +54,7 @@ pub(super) fn check_image_source(field: &'static str, source: &str) -> Result<()
 pub(super) fn checked_memory(bytes: u64) -> Result<u64, Refused> {
     let advice = "is no size for memory; use 16M to 16T, as in 512M";
     let is_within = (MEMORY_BYTES_RANGE.0..=MEMORY_BYTES_RANGE.1).contains(&bytes);
-    if is_within { Ok(bytes) } else { Err(Refused::invalid("memory", &bytes_in_words(bytes), advice)) }
+    if is_within { Ok(bytes) } else { Err(Refused::invalid("memory", &format_bytes(bytes), advice)) }
 }
 
 pub(super) fn checked_grace(seconds: u32) -> Result<u32, Refused> {

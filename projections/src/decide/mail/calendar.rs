@@ -36,7 +36,7 @@ impl Day {
     }
 
     /// The date in words, such as `Sunday, 29 March 2026`.
-    pub fn in_words(self) -> String {
+    pub fn describe(self) -> String {
         self.date().format("%A, %-d %B %Y").to_string()
     }
 
@@ -118,7 +118,7 @@ impl Calendar {
     }
 
     /// The local time in words, such as `Tue, 19 Sep 2023 11:09:24 CEST`.
-    pub fn in_words(self, at: Timestamp) -> String {
+    pub fn describe(self, at: Timestamp) -> String {
         self.local(at).format("%a, %-d %b %Y %H:%M:%S %Z").to_string()
     }
 
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn only_whole_dates_are_read() {
-        assert_eq!(Day::parse("2026-03-29").unwrap().in_words(), "Sunday, 29 March 2026");
+        assert_eq!(Day::parse("2026-03-29").unwrap().describe(), "Sunday, 29 March 2026");
         for wrong in ["2026-02-30", "2026-3-9", "1969-12-31", "9999-01-01", "yesterday", ""] {
             assert_eq!(Day::parse(wrong), None, "{wrong}");
         }

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use log_format::event::{Actor, Filtered, JobOutcome, Problem, SnapshotPurpose, Text};
 use log_format::ids::HostId;
-use log_format::time::seconds_in_words;
+use log_format::time::format_seconds;
 
 use super::Hosting;
 use crate::decide::{Dependence, DrainState, FailoverHold, Job, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Vps};
 
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
-    pub fn hold_in_words(self, vps: &Vps, hold: FailoverHold) -> String {
-        let words = |time: Duration| seconds_in_words(time.as_secs());
+    pub fn hold_text(self, vps: &Vps, hold: FailoverHold) -> String {
+        let words = |time: Duration| format_seconds(time.as_secs());
         let reason = match hold {
             FailoverHold::NoLease => "it has no lease, so it may still be on the network".to_owned(),
             FailoverHold::ManyHosts => {
@@ -49,7 +49,7 @@ impl<'a> Hosting<'a> {
     }
 
     /// What a server's protection lacks.
-    pub fn gap_in_words(self, gap: &ProtectionGap<'_>) -> String {
+    pub fn gap_text(self, gap: &ProtectionGap<'_>) -> String {
         match *gap {
             ProtectionGap::NoJob => {
                 "no job replicates it or backs it up any more; add it to one, or set --exclude-from-backup always".to_owned()
@@ -88,7 +88,7 @@ impl<'a> Hosting<'a> {
     }
 
     /// Why phones need a host to reach a server of another, and what ends that.
-    pub fn dependence_in_words(
+    pub fn dependence_text(
         self,
         host: HostId,
         vps: &Vps,
@@ -165,7 +165,7 @@ pub fn actor_name(actor: &Actor) -> String {
 }
 
 /// The packets that a filter has met.
-pub fn filtered_in_words(packet: Filtered) -> String {
+pub fn filtered_text(packet: Filtered) -> String {
     match packet {
         Filtered::Mac(mac) => format!("frames from the MAC address {mac}"),
         Filtered::Address(address) => format!("packets from the address {address}"),

@@ -116,7 +116,7 @@ impl Cause {
     }
 
     /// What the address did, or what was done to it, as a sentence without its full stop.
-    pub fn in_words(self) -> String {
+    pub fn describe(self) -> String {
         match self {
             Self::Attack { rule, count, victim } => {
                 format!("It {} at {victim}", describe_attack(rule, count))
@@ -184,7 +184,7 @@ impl Ruling {
         let cause = self
             .cause
             .filter(|_| self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider);
-        cause.map_or(outcome.clone(), |cause| format!("{outcome} {}.", cause.in_words()))
+        cause.map_or(outcome.clone(), |cause| format!("{outcome} {}.", cause.describe()))
     }
 }
 

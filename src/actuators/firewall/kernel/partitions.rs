@@ -174,7 +174,7 @@ impl Kernel {
 
     /// One transaction that adds and rewrites, and empties the chains that are not wanted.
     fn changes_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
-        let (mut script, at) = (Script::new(), self.table_in_words());
+        let (mut script, at) = (Script::new(), self.table_text());
         let Partitions { countries, loaded, .. } = &self.partitions;
         for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
         {
@@ -206,7 +206,7 @@ impl Kernel {
     }
 
     fn removals_of_partitions(&self, chains: &Chains, installed: &Installed) -> Script {
-        let (mut script, at) = (Script::new(), self.table_in_words());
+        let (mut script, at) = (Script::new(), self.table_text());
         for name in installed.chains.keys().filter(|name| !chains.contains_key(*name)) {
             script.line(format_args!("delete chain {at} {name}"));
         }
@@ -218,7 +218,7 @@ impl Kernel {
         script
     }
 
-    fn table_in_words(&self) -> String {
+    fn table_text(&self) -> String {
         format!("{} {}", self.layout.family().name(), self.layout.table().get())
     }
 }

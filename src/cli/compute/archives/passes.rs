@@ -10,7 +10,7 @@ use std::thread;
 
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, Vps, VpsTaskStarted};
-use engine_protocol::{Arrival, Listing, Pass, bytes_in_words};
+use engine_protocol::{Arrival, Listing, Pass, format_bytes};
 use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
@@ -20,7 +20,7 @@ use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
-use super::survey::{Survey, removals_in_words};
+use super::survey::{Survey, removals_text};
 use super::{Former, Import, place};
 use crate::client::escaped;
 use crate::print::{counted, plain};
@@ -91,8 +91,8 @@ impl<'a> Source<'a> {
     ) -> Result<(MovedIn, String), Failure> {
         let Changes { pass, removals, .. } = changes;
         let files = counted(pass.files, "changed file", "changed files");
-        let removed = removals_in_words(&removals).unwrap_or_else(|| "no file".to_owned());
-        let bytes = bytes_in_words(pass.bytes);
+        let removed = removals_text(&removals).unwrap_or_else(|| "no file".to_owned());
+        let bytes = format_bytes(pass.bytes);
         let summary =
             format!("brought {files} from {}: {bytes}; removed {}", self.old.name(), plain(&removed));
         let mut start = Vec::new();
@@ -166,7 +166,7 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
     }
     let files = counted(pass.files, "file", "files");
     let started = source.send(&arguments.host, ("POST", &url), Vec::new(), pass)?;
-    println!("brought {files} from {}: {}", old.name(), bytes_in_words(bytes));
+    println!("brought {files} from {}: {}", old.name(), format_bytes(bytes));
     Ok(Some(FirstPass { started, serves_sip: facts.sip.is_some() }))
 }
 
@@ -180,7 +180,7 @@ pub(super) struct FirstPass {
 pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
     let vps = place::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
-    println!("{}, with {} of memory", shown::format_location(&vps), bytes_in_words(vps.memory_bytes));
+    println!("{}, with {} of memory", shown::format_location(&vps), format_bytes(vps.memory_bytes));
     let name = plain(&vps.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use api_types::compute::{HostStorage, Vps, VpsNetwork};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use ipnet::IpNet;
 use tokio::sync::mpsc;
 
@@ -114,15 +114,15 @@ fn pool_refusal(hosts: &[HostStorage], arguments: &Import, bytes: u64) -> Option
     let Some(most) = pools.iter().map(|pool| pool.free_bytes.unwrap_or(u64::MAX)).max() else {
         return Some("no such host has such a pool; `palisade storage list` shows them".to_owned());
     };
-    let [needed, free] = [bytes, most].map(bytes_in_words);
+    let [needed, free] = [bytes, most].map(format_bytes);
     (most < bytes).then(|| {
         format!("its files need {needed}, and the pool has {free} free; grow the pool, or use --exclude")
     })
 }
 
 pub(super) fn disk_refusal(disk_bytes: Option<u64>, bytes: u64) -> Option<String> {
-    let disk = bytes_in_words(disk_bytes.filter(|size| *size < bytes)?);
-    let needed = bytes_in_words(bytes);
+    let disk = format_bytes(disk_bytes.filter(|size| *size < bytes)?);
+    let needed = format_bytes(bytes);
     Some(format!("its files need {needed}, and the server's disk has {disk}; enlarge that, or use --exclude"))
 }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use api_types::compute::seconds_in_words;
-use engine_protocol::bytes_in_words;
+use api_types::compute::format_seconds;
+use engine_protocol::format_bytes;
 use serde::Serialize;
 
 use super::facts::{Facts, Sip};
@@ -202,8 +202,8 @@ impl Survey {
     }
 
     fn lines_of_files(&self) -> Vec<String> {
-        let amount = |files, bytes| format!("{}, {}", counted(files, "file", "files"), bytes_in_words(bytes));
-        let time = self.seconds.map(|seconds| format!(", in about {}", seconds_in_words(seconds)));
+        let amount = |files, bytes| format!("{}, {}", counted(files, "file", "files"), format_bytes(bytes));
+        let time = self.seconds.map(|seconds| format!(", in about {}", format_seconds(seconds)));
         let what = if self.only_changes { "changes that will come" } else { "will come" };
         let mut lines =
             vec![format!("{what}: {}{}", amount(self.files, self.bytes), time.unwrap_or_default())];
@@ -223,7 +223,7 @@ impl Survey {
         lines.extend(by_reason.iter().map(|(why, paths)| format!("  {}: {why}", some_of(paths))));
         let removed = Vec::from_iter(self.removed.iter().map(|(path, count)| (path.clone(), *count)));
         lines.extend(
-            removals_in_words(&removed).map(|words| format!("will be removed from the server: {words}")),
+            removals_text(&removed).map(|words| format!("will be removed from the server: {words}")),
         );
         lines
     }
@@ -237,7 +237,7 @@ pub(super) fn advice_for_lost(folder: &str) -> String {
 }
 
 /// How many files go, and the folders that lose the most. `None` if there are none.
-pub(super) fn removals_in_words(removals: &[(String, u64)]) -> Option<String> {
+pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
     let mut by_folder = BTreeMap::<&str, Vec<_>>::new();
     for (path, count) in removals {
         let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
@@ -284,8 +284,8 @@ mod tests {
     #[test]
     fn removals_are_summed_for_each_folder() {
         let removals = [("/a/1", 1), ("/a/2", 1), ("/b", 1), ("/c/old", 50)];
-        let words = removals_in_words(&removals.map(|(path, count)| (path.to_owned(), count)));
+        let words = removals_text(&removals.map(|(path, count)| (path.to_owned(), count)));
         assert_eq!(words.as_deref(), Some("53 files (50 in /c/old/, 2 in /a/, /b)"));
-        assert_eq!(removals_in_words(&[]), None);
+        assert_eq!(removals_text(&[]), None);
     }
 }

@@ -131,7 +131,7 @@ fn test_copy(host: &Host, vps: &Vps, source: &Source<'_>) -> Result<Option<Durat
     // The next switch removes one that is left.
     drop(remove_snapshot());
     let advice = advice_for_silent_copy(&plain(&vps.name));
-    let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", in_words(&failure))))?;
+    let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
     if task.answers_sip != Some(true) {
         return Err(Failure::Refused(advice));
     }
@@ -196,13 +196,13 @@ impl Switch<'_> {
         say(&format!("stopped the services of {}", self.old()));
         let brought = self.bring_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
-        brought.map(|()| guard).map_err(|failure| in_words(&failure))
+        brought.map(|()| guard).map_err(|failure| describe(&failure))
     }
 
     fn try_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
         say(&format!("{} waits, and {} starts", self.old(), self.name()));
         let start = format!("{}/start", resource_path("vps", &self.vps.name));
-        submit_empty(self.host, "POST", &start).map_err(|failure| in_words(&failure))?;
+        submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
         judge(self.host, self.vps, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
     }
 
@@ -249,7 +249,7 @@ impl Switch<'_> {
                 .and_then(|()| shown::wait_until_settled(self.host, &self.vps.name));
         if let Err(failure) = stopped {
             let advice = format!("{} returns only after `palisade server stop {name}`", self.old());
-            return anyhow!("{why}. {name} could not be stopped: {}; {advice}", in_words(&failure)).into();
+            return anyhow!("{why}. {name} could not be stopped: {}; {advice}", describe(&failure)).into();
         }
         if is_reachable {
             // If this fails, the wait for its return says what to do.
@@ -351,7 +351,7 @@ fn require_no_signal() -> Result<(), String> {
     if is_interrupted() { Err("the switch was interrupted".to_owned()) } else { Ok(()) }
 }
 
-fn in_words(failure: &Failure) -> String {
+fn describe(failure: &Failure) -> String {
     if let Failure::Failed(error) = failure { format!("{error:#}") } else { failure.to_string() }
 }
 

@@ -2,7 +2,7 @@
 
 use api_types::List;
 use api_types::compute::{Site, SitePoint, SitePoints, SiteRole, SiteServer};
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 
 use crate::ask::{Received, get};
 use crate::compute::{
@@ -68,8 +68,8 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
 
 /// The room that a source's copies take; empty if that is unknown.
 pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
-    let of = quota.map(|quota| format!(" of {}", bytes_in_words(quota))).unwrap_or_default();
-    used.map(|used| bytes_in_words(used) + &of).unwrap_or_default()
+    let of = quota.map(|quota| format!(" of {}", format_bytes(quota))).unwrap_or_default();
+    used.map(|used| format_bytes(used) + &of).unwrap_or_default()
 }
 
 pub(super) fn format_keeps(site: &Site) -> String {

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
 use super::site::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Site};
@@ -103,7 +103,7 @@ impl Site<'_> {
 
 fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
     if wanted < present {
-        let (present, wanted) = (bytes_in_words(present), bytes_in_words(wanted));
+        let (present, wanted) = (format_bytes(present), format_bytes(wanted));
         return Err(invalid(format!(
             "the pool has {present}, and cannot shrink to {wanted}; give a larger size"
         )));

@@ -11,7 +11,7 @@ use actuators::firewall::Flows;
 use anyhow::anyhow;
 use log_format::event::PortRange;
 
-use super::process::in_words;
+use super::process::describe;
 use crate::runtime::workers::job::Job;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
@@ -71,7 +71,7 @@ fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> 
 pub(crate) fn serve() -> anyhow::Result<()> {
     let Link { mut orders, mut reports } = Starting::begin::<()>(&Job::Flows)?.0.confine()?;
     while let Ok((sources, ports)) = orders.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
-        reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(in_words))?;
+        reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(describe))?;
     }
     Ok(())
 }

@@ -189,7 +189,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let bell = starting.file.take().context("the host has passed no socket for notices")?;
     let Link { mut orders, reports: mut host } = starting.confine()?;
     let watch = Watch::start(&layout, bell.into())?;
-    let opened = Firewall::open(layout).map_err(in_words);
+    let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
     let (mut server, mut feeds) = (Server { mode: firewall.mode(), firewall, host }, None);
@@ -221,7 +221,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
             Order::IsIntact => server.answer(Firewall::is_intact),
             Order::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
             Order::Remove => {
-                let outcome = server.firewall.remove().map_err(in_words);
+                let outcome = server.firewall.remove().map_err(describe);
                 return Ok(server.host.send(&Answer { outcome, mode: None })?);
             }
         }?;
@@ -273,7 +273,7 @@ impl Server {
         &mut self,
         work: impl FnOnce(&mut Firewall) -> Result<T, FirewallError>,
     ) -> std::io::Result<()> {
-        let outcome = work(&mut self.firewall).map_err(in_words);
+        let outcome = work(&mut self.firewall).map_err(describe);
         let mode = Some(self.firewall.mode()).filter(|mode| *mode != self.mode);
         if let Some(mode) = &mode {
             self.mode.clone_from(mode);
@@ -287,11 +287,11 @@ fn counts(firewall: &mut Firewall, now: Timestamp) -> Counts {
         fast_path: firewall.fast_path(),
         fast_path_drops: firewall.fast_path_drops(),
         fills: firewall.fills(now),
-        drops: firewall.drops().map_err(in_words),
+        drops: firewall.drops().map_err(describe),
     }
 }
 
 /// An error with its causes.
-pub(super) fn in_words(error: FirewallError) -> String {
+pub(super) fn describe(error: FirewallError) -> String {
     format!("{:#}", anyhow::Error::from(error))
 }

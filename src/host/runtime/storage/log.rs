@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn without_the_others_a_damaged_batch_is_refused_in_words_and_left_alone() {
+    fn without_the_others_a_damaged_batch_is_refused_text_and_left_alone() {
         let (data, file) = damaged("refused", 4_096 + 120);
         let before = std::fs::read(&file).unwrap();
         let text = open(&data, setup, members(), &mut Peer(Vec::new())).err().unwrap().to_string();

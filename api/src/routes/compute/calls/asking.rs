@@ -131,7 +131,7 @@ pub(super) async fn ask(
     all.more |= limit.is_some_and(|limit| limit < all.calls.len());
     all.calls.truncate(limit.unwrap_or(1));
     all.gaps.extend(switched_off(&app.ports.reads.views(), &systems, has_messages));
-    all.gaps.iter_mut().for_each(|gap| gap.detail = in_words(gap));
+    all.gaps.iter_mut().for_each(|gap| gap.detail = describe(gap));
     let read = match scope {
         _ if all.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
             && all.calls.is_empty()
@@ -272,7 +272,7 @@ fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Op
     Some(CallGap { code, ..CallGap::default() })
 }
 
-fn in_words(CallGap { code, host, since, until, count, .. }: &CallGap) -> String {
+fn describe(CallGap { code, host, since, until, count, .. }: &CallGap) -> String {
     let host = if host.is_empty() { "a host" } else { host };
     let to = |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
     let (since, exactly) = (to(19, since), to(19, until).unwrap_or_default());

@@ -237,7 +237,7 @@ impl Rules<'_> {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
             |next| {
-                let (id, at) = (next.id.to_string(), Calendar::UTC.in_words(next.taken_at));
+                let (id, at) = (next.id.to_string(), Calendar::UTC.describe(next.taken_at));
                 format!("the newest one left is {id:.8} of {at}: repeat the command, and choose it with --point or by its id")
             },
         );

@@ -1,6 +1,6 @@
 //! The rate of a transfer, and the cause of a low one.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{Limiter, Rate};
 
 /// A transfer below this rate, in Mbit/s, gets a warning.
@@ -26,6 +26,6 @@ pub fn describe_bottleneck(rate: &Rate) -> String {
         Limiter::Source => "The source reads slowly; the link waits for it.".to_owned(),
         Limiter::Target => "The target writes slowly; the link waits for it.".to_owned(),
         Limiter::Limit => "The job's own limit holds it back.".to_owned(),
-        Limiter::TooLittleData => format!("{} is too little to judge the link.", bytes_in_words(rate.bytes)),
+        Limiter::TooLittleData => format!("{} is too little to judge the link.", format_bytes(rate.bytes)),
     }
 }

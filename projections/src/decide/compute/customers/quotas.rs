@@ -2,7 +2,7 @@
 //!
 //! Quotas are checked against the events of a decision, so that no command can get round them.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     AccountEvent, Cpus, EngineKind, Event, Privilege, QuotasSet, Resource, VpsOption, VpsSpec,
 };
@@ -33,9 +33,9 @@ pub const fn default_quota(resource: Resource) -> u64 {
 }
 
 /// An amount of a resource for people, such as `1.5` or `16 GiB`.
-pub fn amount_in_words(resource: Resource, amount: u64) -> String {
+pub fn amount_text(resource: Resource, amount: u64) -> String {
     match resource {
-        Resource::Memory | Resource::Disk => bytes_in_words(amount),
+        Resource::Memory | Resource::Disk => format_bytes(amount),
         Resource::Cpus => (amount as f64 / 100.0).to_string(),
         Resource::Servers | Resource::Addresses | Resource::Users | Resource::Roles => amount.to_string(),
     }
@@ -221,7 +221,7 @@ fn check_growth(
     if used.saturating_add(more) <= quota {
         return Ok(());
     }
-    let [quota, used, more] = [quota, used, more].map(|amount| amount_in_words(resource, amount));
+    let [quota, used, more] = [quota, used, more].map(|amount| amount_text(resource, amount));
     let name = resource.name();
     let detail = format!(
         "the quota of {partition} for {name} is {quota}; it uses {used}, and this needs {more} more. \

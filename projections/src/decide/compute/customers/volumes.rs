@@ -1,6 +1,6 @@
 //! What a customer's volumes and snapshots really take, beside what their settings say.
 
-use engine_protocol::{EngineRequest, bytes_in_words};
+use engine_protocol::{EngineRequest, format_bytes};
 use log_format::event::{
     EngineKind, Event, Feature, JobKind, Output, RecoveryPointMeasured, PoolRef, Problem, ProblemCode, Resource,
     SnapshotPurpose, Step, VolumeMeasured, VpsOption, VpsSpec,
@@ -158,7 +158,7 @@ impl Rules<'_> {
             false => ("snapshot", *bytes),
         };
         let too_large = |refused| {
-            let (size, why) = (bytes_in_words(*bytes), Rejection::from(refused));
+            let (size, why) = (format_bytes(*bytes), Rejection::from(refused));
             Problem::new(ProblemCode::NoSpace, format!("the {what} has {size}, and {why}"))
         };
         self.check_growth(&vps.profile.partition, Resource::Disk, more).map_err(too_large).map(|()| output)
@@ -186,7 +186,7 @@ impl Rules<'_> {
                 format!(
                     "disks and snapshots fill the quota of {partition} for disk, {}, and this needs a further \
                      snapshot. Remove one, or the provider raises it with `palisade customer set {partition} --disk`",
-                    bytes_in_words(quota)
+                    format_bytes(quota)
                 ),
             )),
         }

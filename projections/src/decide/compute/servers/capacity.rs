@@ -1,6 +1,6 @@
 //! The memory of each host and the room in its pools, and whether a server fits there.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
     VpsOption, VpsSpec,
@@ -137,7 +137,7 @@ impl Rules<'_> {
     pub(super) fn require_capacity(&self, place: &PoolRef, spec: &VpsSpec) -> Result<(), Refused> {
         self.require_memory(place.host, spec.memory_bytes, 0)?;
         self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
-            let [free, total] = [room.free_bytes, room.total_bytes].map(bytes_in_words);
+            let [free, total] = [room.free_bytes, room.total_bytes].map(format_bytes);
             Err(self.no_room_error(place, &format!("has {free} free of {total}")))
         })
     }
@@ -155,7 +155,7 @@ impl Rules<'_> {
         }
         match (VpsOption::disk_bytes(new), self.compute.room_in(place)) {
             (Some(&disk), Some(room)) if room.total_bytes < disk => {
-                let [disk, total] = [disk, room.total_bytes].map(bytes_in_words);
+                let [disk, total] = [disk, room.total_bytes].map(format_bytes);
                 Err(self.no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))
             }
             _ => Ok(()),
@@ -180,7 +180,7 @@ impl Rules<'_> {
         }
         let free = bookable.saturating_sub(booked).min(capacity.memory_bytes);
         let [own, bookable, booked, bytes, free] =
-            [capacity.memory_bytes, bookable, booked, bytes, free].map(bytes_in_words);
+            [capacity.memory_bytes, bookable, booked, bytes, free].map(format_bytes);
         // The sum of the other customers' servers is the provider's business.
         let detail = match self.is_provider() {
             true => format!(

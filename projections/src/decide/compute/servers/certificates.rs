@@ -42,7 +42,7 @@ pub(super) fn is_dns_name(name: &str) -> bool {
 }
 
 /// Why a server gets no certificate for a name that belongs to another customer.
-pub fn foreign_name_in_words(name: &str) -> String {
+pub fn foreign_name_text(name: &str) -> String {
     format!("{name} was given to another customer; see `palisade certificate names`")
 }
 
@@ -183,7 +183,7 @@ impl<'a> Rules<'a> {
             );
         }
         if server.is_some_and(|vps| self.compute.is_name_of_another(&name, &vps.profile.partition)) {
-            return missing(&foreign_name_in_words(&name));
+            return missing(&foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|vps| vps.id) == id;
         let count: usize = self.compute.certificates().filter(is_own).map(|own| own.names.len()).sum();

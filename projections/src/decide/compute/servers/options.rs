@@ -1,6 +1,6 @@
 //! Validates the options of a virtual server, and keeps a customer from loosening the provider's.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, ReplicationInterval, Cpus, DEFAULT_PROCESSES,
     EngineKind, Mac, OtherServers, Privilege, Reachability, HealthCheckSetting, TollStop, TrunkPrefixes, Trunks,
@@ -90,14 +90,14 @@ impl Rules<'_> {
         let advice = match VpsOption::disk_bytes(&spec.options) {
             None if *wanted == 0 => return Ok(()),
             Some(had) if wanted < had => {
-                format!("would shrink the disk; use {} or more", bytes_in_words(*had))
+                format!("would shrink the disk; use {} or more", format_bytes(*had))
             }
             None if !self.is_provider() && VpsOption::iso(&spec.options).is_none() => {
                 "is first set by the provider for a virtual machine".to_owned()
             }
             Some(_) | None => return Ok(()),
         };
-        Err(Refused::invalid(option.name(), &value_in_words(option), advice))
+        Err(Refused::invalid(option.name(), &value_text(option), advice))
     }
 
     /// The options of a restored server. A customer must not get back what the provider has taken
@@ -144,7 +144,7 @@ pub(in crate::decide::compute) fn check_option(
     engine: EngineKind,
 ) -> Result<(), Refused> {
     let flaw = flaw_of(option, engine).filter(|_| !option.is_default());
-    flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_in_words(option), flaw)))
+    flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_text(option), flaw)))
 }
 
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
@@ -226,8 +226,8 @@ fn normalised(mut option: VpsOption) -> VpsOption {
     option
 }
 
-fn value_in_words(option: &VpsOption) -> String {
-    if let VpsOption::Disk(bytes) = option { bytes_in_words(*bytes) } else { option.to_string() }
+fn value_text(option: &VpsOption) -> String {
+    if let VpsOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
 }
 
 fn flaw_of_reachability(own: &Reachability) -> Option<&'static str> {

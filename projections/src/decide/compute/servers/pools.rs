@@ -1,6 +1,6 @@
 //! The rules that make, grow, repair and remove pools.
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     HostCapabilities, JobKind, RecoveryPoint, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
 };
@@ -175,5 +175,5 @@ fn check_pool_size(field: &'static str, bytes: u64) -> Result<(), Refused> {
     if LOOP_FILE_BYTES.contains(&bytes) {
         return Ok(());
     }
-    Err(Refused::invalid(field, &bytes_in_words(bytes), "is no size for a pool; use 256M or more, as in 8G"))
+    Err(Refused::invalid(field, &format_bytes(bytes), "is no size for a pool; use 256M or more, as in 8G"))
 }

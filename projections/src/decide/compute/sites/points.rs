@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use engine_protocol::bytes_in_words;
+use engine_protocol::format_bytes;
 use log_format::event::{
     Event, Feature, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, SitePointExpected, SitePointReceived,
     SnapshotPurpose, SourcePolicy, StoreKind, VpsSpec,
@@ -197,7 +197,7 @@ impl Rules<'_> {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }
         match policy.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
-            Some(quota) => Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota))),
+            Some(quota) => Err(Refused::Conflict("quota_exceeded", quota_text(name, quota))),
             None => Ok(()),
         }
     }
@@ -252,7 +252,7 @@ impl Rules<'_> {
         let (vps, at, bytes) = (copy.vps, self.now.clock, copy.bytes.unwrap_or(0));
         // Transfers side by side have each had all the room that was left when they began.
         if let Some(quota) = policy.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
-            return Err(Refused::Conflict("quota_exceeded", quota_in_words(name, quota)));
+            return Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)));
         }
         let received = SitePointReceived { vps, point: copy.point, at, bytes, answers_sip };
         let copy = FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(at), ..copy };
@@ -273,11 +273,11 @@ impl Rules<'_> {
 }
 
 /// The error for a source that has used its quota up.
-pub fn quota_in_words(site: &str, quota: u64) -> String {
+pub fn quota_text(site: &str, quota: u64) -> String {
     format!(
         "the quota of {} at the site is used up; raise it there with `palisade site set {site} --quota SIZE`, or keep \
          fewer points",
-        bytes_in_words(quota)
+        format_bytes(quota)
     )
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use api::ports::RunsOn;
 use engine_protocol::session::{CertificateSession, SessionRequest};
 use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject};
-use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_in_words};
+use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_text};
 use tokio::time::timeout;
 
 use super::proofs::{Places, Proofs};
@@ -108,7 +108,7 @@ impl CertificateOrderTask {
     ) -> anyhow::Result<CertificateIssued> {
         let (engines, Due { account: AcmeSet { settings, key }, server, names, places, .. }) = (&self.0, due);
         if let Some(name) = &due.foreign_name {
-            bail!(foreign_name_in_words(name));
+            bail!(foreign_name_text(name));
         }
         let former = match due.former.as_ref().filter(|own| own.directory == settings.directory) {
             Some(former) => engines.open_certificate(former).await.ok(),

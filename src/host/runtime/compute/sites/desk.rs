@@ -17,7 +17,7 @@ use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
 use log_format::ids::{JobId, PairingId, RecoveryPointId, VpsId};
 use projections::decide::{
-    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_in_words, site_feed_name,
+    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_text, site_feed_name,
 };
 use projections::feeds::{self, Named};
 use projections::plan::manifests::found_copy;
@@ -337,7 +337,7 @@ impl SiteDesk {
             kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
-            (room, Problem::new(ProblemCode::NoSpace, quota_in_words(&site.name, quota)))
+            (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
         });
         let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, place);
         let admission = Admission { request, limit, priority: Priority::Background };
