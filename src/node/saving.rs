@@ -186,7 +186,7 @@ impl Node {
         let Header { name, form, level, hash, .. } = self.saving.newest?;
         let saved = StateSaved { chapter: name.chapter, host: self.identity.host, form, hash };
         let is_asked = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
-        (is_asked && self.model.chapters().states.is_news(&saved)).then_some(saved)
+        (is_asked && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
 
     /// The chapters of a snapshot are here, some perhaps without their files.

@@ -55,7 +55,7 @@ async fn source() -> Host {
 }
 
 fn report_answer(host: &Host, taken_over: Result<Vec<VpsId>, Problem>) {
-    report(host, RemoteReport::SiteAnswered { site: "offsite".to_owned(), told: Vec::new(), taken_over });
+    report(host, RemoteReport::SiteAnswered { site: "offsite".to_owned(), reported: Vec::new(), taken_over });
 }
 
 fn everything() -> Value {

@@ -219,7 +219,7 @@ impl Scene {
                 let taken_over = Ok(vec![world.views().compute.named("bare").unwrap().id]);
                 self.learn(RemoteReport::SiteAnswered {
                     site: "offsite".to_owned(),
-                    told: Vec::new(),
+                    reported: Vec::new(),
                     taken_over,
                 });
             }

@@ -98,7 +98,7 @@ impl Tracker {
             let (first, mut due) = before.get(&alert.id).copied().unwrap_or((now, now.after(patience)));
             if findings.explained.contains(&alert.id) {
                 due = due.max(now.after(PATIENCE_AFTER_CAUSE));
-            } else if log.is_news(alert, now) {
+            } else if log.is_unrecorded(alert, now) {
                 waiting.push((alert, first, due));
             }
             self.found.insert(alert.id.clone(), (first, due));

@@ -153,9 +153,9 @@ fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
                 RemoteReport::Received { site: site(), copy, answers_sip: manifest.answers_sip, keep },
             ]
         }
-        SiteRequest::Servers(told) => {
-            let parts = model.compute().news_of_source(SOURCE, told).into_iter();
-            parts.map(|part| RemoteReport::ServersTold(site(), part)).collect()
+        SiteRequest::Servers(reported) => {
+            let parts = model.compute().unrecorded_from_source(SOURCE, reported).into_iter();
+            parts.map(|part| RemoteReport::ServersReported(site(), part)).collect()
         }
         SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks { site: site(), open, done }],
         SiteRequest::Return { vps, point, is_last } => {

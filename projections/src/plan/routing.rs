@@ -156,7 +156,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
 }
 
 /// What the log lacks of that which a host's engine service has seen.
-pub fn news(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
+pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
     let lacks_route = |network: &&VpsNetwork| {
         let routing = compute.routing_of(network);
         routing.on_move.map_or(routing.is_routed && !seen.has_bgp, |hook| seen.missing_hooks.contains(&hook))
@@ -170,16 +170,16 @@ pub fn news(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report>
         .filter(|fault| matches!(fault, HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..)));
     let faults = known
         .chain(&found)
-        .filter_map(|fault| compute.fault_news(host, fault.clone(), found.contains(fault)));
+        .filter_map(|fault| compute.fault_report(host, fault.clone(), found.contains(fault)));
     let hooks = BTreeSet::from_iter(compute.networks().filter_map(|own| compute.routing_of(own).on_move));
     let limits = hooks.into_iter().filter_map(|hook| {
         let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
-        compute.is_limit_news(host, &hook, limit).then_some(Report::HookLimit(hook, limit))
+        compute.is_hook_limit_unrecorded(host, &hook, limit).then_some(Report::HookLimit(hook, limit))
     });
-    let encryption = seen.encryption.filter(|encryption| compute.is_encryption_news(host, encryption));
+    let encryption = seen.encryption.filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
     seen.results
         .into_iter()
-        .filter(|result| compute.is_hook_news(host, result))
+        .filter(|result| compute.is_hook_result_unrecorded(host, result))
         .map(Report::Hook)
         .chain(faults)
         .chain(limits)

@@ -7,7 +7,7 @@ use log_format::event::StoreKind;
 use log_format::ids::{RecoveryPointId, VpsId};
 use serde::{Deserialize, Serialize};
 
-use crate::decide::ToldServer;
+use crate::decide::ReportedServer;
 
 /// All that a pairing opens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,5 +52,5 @@ pub enum SiteRequest {
     Measure,
     /// Tells the states of some servers. The answer lists the servers that the site has taken over,
     /// each with whether it is switched on. A site of version 0.1.0 refuses it.
-    Servers(Vec<ToldServer>),
+    Servers(Vec<ReportedServer>),
 }

@@ -95,7 +95,7 @@ impl Watch {
         of_others.filter_map(target).take(MAX_WATCHED_SERVERS).collect()
     }
 
-    /// The agent's last verdict about each network, for [`Compute::uplink_news`].
+    /// The agent's last verdict about each network, for [`Compute::uplink_report`].
     pub const fn verdicts(&self) -> &BTreeMap<String, ProbeVerdict> {
         &self.verdicts
     }
@@ -180,7 +180,7 @@ impl Watch {
         now: Duration,
     ) -> Vec<Report> {
         self.note_verdicts(found);
-        let paths = found.paths.iter().filter_map(|(name, path)| self.path_news(compute, name, path));
+        let paths = found.paths.iter().filter_map(|(name, path)| self.path_report(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
         let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|own| (own.vps, own)));
         let watch_status = |vps: &Vps| {
@@ -221,7 +221,7 @@ impl Watch {
     }
 
     /// A host of which the agent knows nothing now stays as the log has it.
-    fn path_news(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
+    fn path_report(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
         let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
         // The fault goes first. Without it the log would take the loss for a dropped probe, and
         // give up fencing the servers for which this host stands by.

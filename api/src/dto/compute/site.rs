@@ -95,7 +95,7 @@ impl<'a> ComputeView<'a> {
         let theirs = self.compute.spec_at_source(newest);
         let lost = self.compute.lost_in_takeover(&theirs, policy);
         let (points, here) = (|| self.compute.points_from_site(newest.vps), self.compute.vps(newest.vps));
-        let told = self.compute.told_of(newest.vps);
+        let reported = self.compute.reported_state_of(newest.vps);
         SiteServer {
             id: newest.vps.to_string(),
             name: theirs.name,
@@ -105,8 +105,8 @@ impl<'a> ComputeView<'a> {
             taken_over: here.is_some(),
             running_as: here.map(|vps| vps.profile.name.clone()),
             check: points().rev().find_map(|point| self.restore_test_result(point)),
-            at_source: told.map(|told| told.state.name().into()),
-            customer: told.and_then(|told| told.settings.as_ref()).map(|own| own.customer.clone()),
+            at_source: reported.map(|reported| reported.state.name().into()),
+            customer: reported.and_then(|reported| reported.settings.as_ref()).map(|own| own.customer.clone()),
         }
     }
 

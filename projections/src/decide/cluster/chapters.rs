@@ -230,7 +230,7 @@ pub(in crate::decide) fn witness(model: &Model, witnessed: SealWitnessed) -> Res
 /// Decides on the hash of a host's saved state: the chapter must be sealed.
 pub(in crate::decide) fn announce(model: &Model, saved: StateSaved) -> Result<Vec<Event>, Rejection> {
     model.chapters.sealed(saved.chapter)?;
-    Ok(Vec::from_iter(model.chapters.states.is_news(&saved).then(|| saved.into())))
+    Ok(Vec::from_iter(model.chapters.states.is_unrecorded(&saved).then(|| saved.into())))
 }
 
 /// Decides on erasing all attack data up to a chapter, which must be sealed, not erased yet and old

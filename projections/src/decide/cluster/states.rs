@@ -27,7 +27,7 @@ impl States {
     }
 
     /// Whether announcing this would change anything.
-    pub fn is_news(&self, saved: &StateSaved) -> bool {
+    pub fn is_unrecorded(&self, saved: &StateSaved) -> bool {
         match self.0.get(&saved.chapter) {
             Some(hosts) => hosts.get(&saved.host) != Some(&(saved.form, saved.hash)),
             None => {

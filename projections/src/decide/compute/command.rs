@@ -36,7 +36,7 @@ pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
     FoundRecoveryPoint, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
-    SourceChange, ToldServer, Trusted,
+    SourceChange, ReportedServer, Trusted,
 };
 pub use self::routing::{NewRouting, RoutingCommand};
 pub use self::test_call::TestCallCommand;

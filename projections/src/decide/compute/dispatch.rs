@@ -207,10 +207,10 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
         }
         RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
         RemoteReport::BuiltOn(site, vps, base) => rules.hold_bypassed_point(&site, vps, base),
-        RemoteReport::ServersTold(site, servers) => rules.record_told_servers(&site, servers),
+        RemoteReport::ServersReported(site, servers) => rules.record_reported_servers(&site, servers),
         RemoteReport::PowerAtSite(site, servers) => Ok(rules.record_power_at_site(&site, &servers)),
-        RemoteReport::SiteAnswered { site, told, taken_over } => {
-            rules.record_site_answer(&site, &told, taken_over)
+        RemoteReport::SiteAnswered { site, reported, taken_over } => {
+            rules.record_site_answer(&site, &reported, taken_over)
         }
     }
 }

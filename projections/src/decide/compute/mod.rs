@@ -27,7 +27,7 @@ pub use command::{
 pub use command::{
     ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
     Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
-    SealedSetup, SourceChange, ToldServer, VpsChange,
+    SealedSetup, SourceChange, ReportedServer, VpsChange,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
@@ -85,7 +85,7 @@ pub use state::owners::FormerCalls;
 pub use state::partition_lists::{PartitionEntry, PartitionLists, Unblock};
 pub use state::routine::Routine;
 pub use state::servers::AddedImage;
-pub use state::sites::{ServerAtSite, SiteState, SourceServer, ToldState};
+pub use state::sites::{ServerAtSite, SiteState, SourceServer, ReportedState};
 pub use state::customer_limits::Limits;
 pub use state::usage::{Customer, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};

@@ -71,18 +71,18 @@ impl Mail {
     }
 
     /// The result of a test of the webhook, if the log has another.
-    pub(super) fn webhook_news(&self, tested: WebhookTested) -> Option<Event> {
+    pub(super) fn webhook_test_event(&self, tested: WebhookTested) -> Option<Event> {
         (self.webhook_accepted_at.is_some() != tested.is_accepted).then(|| tested.into())
     }
 
     /// Whether a test mail proves what the log does not know yet.
-    pub(super) fn is_news(&self, tested: &MailTested) -> bool {
+    pub(super) fn is_unrecorded(&self, tested: &MailTested) -> bool {
         self.server.as_ref().is_some_and(|server| server.host == tested.server)
             && self.last_success().is_none()
     }
 
     /// A refused test mail, if the log has its server as proven.
-    pub(super) fn refusal_news(&self, refused: MailTestRefused) -> Option<Event> {
+    pub(super) fn refusal_event(&self, refused: MailTestRefused) -> Option<Event> {
         let is_current = self.server.as_ref().is_some_and(|server| server.host == refused.server);
         (is_current && self.accepted_at.is_some()).then(|| refused.into())
     }

@@ -35,7 +35,8 @@ pub struct OpenAlert {
     pub alert: Alert,
     /// Whether no message has gone out: it has been silenced from its beginning, or its customer's
     /// ration was used up.
-    pub is_untold: bool,
+    #[serde(rename = "is_untold")]
+    pub is_unnotified: bool,
 }
 
 /// The cluster's alerts.
@@ -49,7 +50,8 @@ pub struct Alerts {
     /// When each alert was dismissed lately, by its id.
     dismissals: BTreeMap<String, Timestamp>,
     /// When the last mails about each customer's servers were queued, the oldest first.
-    told: BTreeMap<String, VecDeque<Timestamp>>,
+    #[serde(rename = "told")]
+    notified: BTreeMap<String, VecDeque<Timestamp>>,
 }
 
 impl Alerts {
@@ -90,25 +92,25 @@ impl Alerts {
 
     /// Whether raising an alert changes something: it is not open, what kept its beginning from
     /// being told is over, or its advice is another.
-    pub fn is_news(&self, alert: &Alert, now: Timestamp) -> bool {
+    pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
         // The name of a disk that has gone missing may be another disk's after the next boot.
         let lacks_disk = |own: &Alert| {
             AlertKind::of(own) == Some(AlertKind::PoolDiskFailing) && own.text.ends_with(MISSING_DISK)
         };
         self.get(&alert.id).is_none_or(|open| {
-            (open.is_untold && !self.is_held_back(&open.alert, now))
+            (open.is_unnotified && !self.is_held_back(&open.alert, now))
                 || lacks_disk(&open.alert) != lacks_disk(alert)
         })
     }
 
     /// The customers whose ration of alert mails is used up.
     pub fn rate_limited(&self, now: Timestamp) -> impl Iterator<Item = &String> {
-        self.told.keys().filter(move |customer| self.is_rate_limited(customer, now))
+        self.notified.keys().filter(move |customer| self.is_rate_limited(customer, now))
     }
 
     pub(super) fn is_rate_limited(&self, customer: &str, now: Timestamp) -> bool {
-        let told = self.told.get(customer).filter(|told| ALERT_MAILS_PER_CUSTOMER <= told.len());
-        told.and_then(VecDeque::front)
+        let notified = self.notified.get(customer).filter(|notified| ALERT_MAILS_PER_CUSTOMER <= notified.len());
+        notified.and_then(VecDeque::front)
             .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATE_LIMIT_WINDOW)
     }
 
@@ -121,11 +123,11 @@ impl Alerts {
     }
 
     pub(super) fn count_mail<'a>(&mut self, customers: impl Iterator<Item = &'a str>, at: Timestamp) {
-        self.told.retain(|_, told| told.back().is_some_and(|last| at.since(*last) < RATE_LIMIT_WINDOW));
+        self.notified.retain(|_, notified| notified.back().is_some_and(|last| at.since(*last) < RATE_LIMIT_WINDOW));
         for customer in BTreeSet::from_iter(customers) {
-            let told = self.told.entry(customer.to_owned()).or_default();
-            told.push_back(at);
-            told.drain(..told.len().saturating_sub(ALERT_MAILS_PER_CUSTOMER));
+            let notified = self.notified.entry(customer.to_owned()).or_default();
+            notified.push_back(at);
+            notified.drain(..notified.len().saturating_sub(ALERT_MAILS_PER_CUSTOMER));
         }
     }
 
@@ -136,7 +138,7 @@ impl Alerts {
     ) {
         self.count_mail(alerts.iter().filter(|_| !is_silenced).filter_map(customer_of), at);
         for alert in alerts {
-            self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_untold: *is_silenced });
+            self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_unnotified: *is_silenced });
         }
     }
 
@@ -169,7 +171,7 @@ pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Ti
     let (known, mut ids) = (&model.mail.alerts, BTreeSet::new());
     alerts.retain(|alert| {
         let is_own = alert.reporter.is_none_or(|reporter| reporter == host) && may_report(model, host, alert);
-        is_own && known.is_news(alert, now) && ids.insert(alert.id.clone())
+        is_own && known.is_unrecorded(alert, now) && ids.insert(alert.id.clone())
     });
     let of_host = known.open().filter(|open| open.alert.reporter == Some(host)).count();
     let own_room =
@@ -188,7 +190,7 @@ pub(super) fn end(model: &Model, host: HostId, asked: &[Alert], now: Timestamp) 
     let open = ids.into_iter().filter_map(|id| known.get(id)).map(|open| open.alert.clone());
     let alerts = open.filter(|alert| may_report(model, host, alert)).collect();
     let is_silenced = |alert: &Alert| {
-        known.get(&alert.id).is_some_and(|open| open.is_untold)
+        known.get(&alert.id).is_some_and(|open| open.is_unnotified)
             || known.silenced_until(&alert.id, now).is_some()
     };
     with_messages(model, alerts, is_silenced, false)
@@ -249,13 +251,13 @@ fn with_messages(
     is_beginning: bool,
 ) -> Vec<Event> {
     alerts.truncate(fits_an_event(&alerts));
-    let (silenced, told): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
-    let messages = messages_about(model, &told, is_beginning);
+    let (silenced, notified): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
+    let messages = messages_about(model, &notified, is_beginning);
     let event = |(alerts, is_silenced)| match is_beginning {
         true => Event::from(AlertsRaised { alerts, is_silenced }),
         false => Event::from(AlertsEnded { alerts, is_silenced }),
     };
-    let groups = [(told, false), (silenced, true)].into_iter().filter(|(alerts, _)| !alerts.is_empty());
+    let groups = [(notified, false), (silenced, true)].into_iter().filter(|(alerts, _)| !alerts.is_empty());
     groups.map(event).chain(messages.into_iter().map(Event::from)).collect()
 }
 

@@ -133,8 +133,8 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
     if let (Some(Event::Attack(AttackEvent::Observed(attack))), []) = (events.first(), causes.as_slice()) {
         // The source is erasable attack data and must not be in the queued event, so attacks
         // without a block are grouped by their victim.
-        let is_news = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
-        causes.extend(is_news.then_some((0, attack.victim)));
+        let is_unrecorded = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
+        causes.extend(is_unrecorded.then_some((0, attack.victim)));
     }
     causes.retain(|(_, group)| !is_known(*group) && !model.mail.was_mailed(*group, at));
     let topics: Vec<Topic> = (1..=left)

@@ -143,10 +143,10 @@ pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Opt
     let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
     let group = if is_blocked { attack.source } else { attack.victim };
     let within = |time: Duration| mailed.iter().filter(move |(mailed_at, _)| at.since(*mailed_at) < time);
-    let is_news = is_reblocked
+    let is_unrecorded = is_reblocked
         || (!model.verdict(attack.source, at).drops()
             && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
-    if !is_news || RATE_LIMITS.iter().any(|(most, time)| *most <= within(*time).count()) {
+    if !is_unrecorded || RATE_LIMITS.iter().any(|(most, time)| *most <= within(*time).count()) {
         return None;
     }
     let to = mail.subscribers(&model.accounts, partition, |choice| choice.each_attack, at)?;

@@ -55,9 +55,9 @@ pub(in crate::decide) fn decide(
         }
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
-        MailEvent::Tested(tested) => require_host_caller().map(|()| mail.is_news(&tested).then(|| tested.into()))?,
-        MailEvent::TestRefused(refused) => require_host_caller().map(|()| mail.refusal_news(refused))?,
-        MailEvent::WebhookTested(tested) => require_host_caller().map(|()| mail.webhook_news(tested))?,
+        MailEvent::Tested(tested) => require_host_caller().map(|()| mail.is_unrecorded(&tested).then(|| tested.into()))?,
+        MailEvent::TestRefused(refused) => require_host_caller().map(|()| mail.refusal_event(refused))?,
+        MailEvent::WebhookTested(tested) => require_host_caller().map(|()| mail.webhook_test_event(tested))?,
         MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {
             require_host_caller()?;

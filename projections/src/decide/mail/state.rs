@@ -112,9 +112,9 @@ impl Mail {
         let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
         let days = TOKEN_WARNING_DAYS.into_iter().find(|days| until.since(now) <= length(*days))?;
         // A token that is valid for a week does not get the 14-day warning on its first day.
-        let is_news = length(days) + length(1) <= until.since(token.created_at)
+        let is_unrecorded = length(days) + length(1) <= until.since(token.created_at)
             && self.warned.get(&token.id).is_none_or(|(last, _)| days < *last);
-        is_news.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
+        is_unrecorded.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
     }
 
     pub(in crate::decide) fn is_notifying(&self) -> bool {

@@ -231,16 +231,16 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
         (FeedEvent::Refreshed(refreshed), Some(held)) => match held.doubt(refreshed.entries) {
             None => Some(FeedEvent::Refreshed(refreshed)),
             Some(reason) => {
-                news(held, FeedFailed { feed: refreshed.feed, reason: Text::new(reason.as_bytes()) })
+                failure_event(held, FeedFailed { feed: refreshed.feed, reason: Text::new(reason.as_bytes()) })
             }
         },
-        (FeedEvent::Failed(failed), Some(held)) => news(held, failed),
+        (FeedEvent::Failed(failed), Some(held)) => failure_event(held, failed),
     };
     Ok(judged.map(Event::Feed).into_iter().collect())
 }
 
 /// A repeated failure is recorded once.
-fn news(held: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
+fn failure_event(held: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
     let is_known = held.failure.as_ref().is_some_and(|(_, reason)| *reason == failed.reason);
     (!is_known).then_some(FeedEvent::Failed(failed))
 }

@@ -340,7 +340,7 @@ fn remote_reports() -> Vec<RemoteReport> {
         trunks: Trunks::Off,
         ancestor: VPS,
     };
-    let told = ToldServer { vps: VPS, state: SourceState::Stopped, settings: Some(settings) };
+    let reported = ReportedServer { vps: VPS, state: SourceState::Stopped, settings: Some(settings) };
     vec![
         RemoteReport::Found(text("vault"), vec![*copy.clone()]),
         RemoteReport::Missing(text("vault"), vec![POINT]),
@@ -351,8 +351,8 @@ fn remote_reports() -> Vec<RemoteReport> {
         RemoteReport::Lists { site: site(), file: SharedFile::of(b"list"), counts: (1, 2), allowed },
         RemoteReport::SnapshotWanted { site: site(), vps: VPS, point: POINT, is_last: true },
         RemoteReport::Failbacks { site: site(), open: vec![VPS], done: vec![(VPS, POINT)] },
-        RemoteReport::SiteAnswered { site: site(), told: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
-        RemoteReport::ServersTold(site(), vec![told]),
+        RemoteReport::SiteAnswered { site: site(), reported: vec![(VPS, POINT)], taken_over: Ok(vec![VPS]) },
+        RemoteReport::ServersReported(site(), vec![reported]),
         RemoteReport::PowerAtSite(site(), vec![(VPS, false)]),
         RemoteReport::Examined(RepositoryExamined {
             dataset: text("vault"),

@@ -19,7 +19,7 @@ fn uplink() -> HostFault {
 
 impl Cluster {
     pub(super) fn note_fault(&mut self, host: HostId, fault: HostFault, is_there: bool) {
-        let report = self.state().fault_news(host, fault, is_there).unwrap();
+        let report = self.state().fault_report(host, fault, is_there).unwrap();
         assert_ne!(self.report(host, report), []);
     }
 
@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     /// The first second in which the leader has news of the first host, whose pings say this.
-    fn stall_news(&self, elected: u64, ping: impl Fn(u64) -> Option<(u64, bool, bool)>) -> Option<u64> {
+    fn first_stall_report(&self, elected: u64, ping: impl Fn(u64) -> Option<(u64, bool, bool)>) -> Option<u64> {
         let mut stalls = Stalls::default();
         (0..60).find(|at| {
             let progress = ping(*at).map(|(applied, is_behind, misses_renewals)| {
@@ -49,13 +49,13 @@ impl Cluster {
 #[test]
 fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
     let mut cluster = Cluster::protected(Automatic);
-    assert_eq!(cluster.stall_news(0, |_| Some((7, true, false))), Some(15));
-    assert_eq!(cluster.stall_news(0, |at| Some((7, false, 5 <= at))), Some(15));
-    assert_eq!(cluster.stall_news(0, |at| Some((at, true, false))), None, "it keeps up with a busy log");
-    assert_eq!(cluster.stall_news(30, |_| Some((7, false, true))), Some(45), "there was no leader");
-    assert_eq!(cluster.stall_news(0, |at| (20 <= at).then_some((7, false, at < 24))), None, "it was cut off");
+    assert_eq!(cluster.first_stall_report(0, |_| Some((7, true, false))), Some(15));
+    assert_eq!(cluster.first_stall_report(0, |at| Some((7, false, 5 <= at))), Some(15));
+    assert_eq!(cluster.first_stall_report(0, |at| Some((at, true, false))), None, "it keeps up with a busy log");
+    assert_eq!(cluster.first_stall_report(30, |_| Some((7, false, true))), Some(45), "there was no leader");
+    assert_eq!(cluster.first_stall_report(0, |at| (20 <= at).then_some((7, false, at < 24))), None, "it was cut off");
     cluster.note_fault(ONE, HostFault::Stalled, true);
-    assert_eq!(cluster.stall_news(0, |at| Some((at.max(20), true, false))), Some(21), "it works again");
+    assert_eq!(cluster.first_stall_report(0, |at| Some((at.max(20), true, false))), Some(21), "it works again");
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn a_move_copies_nothing_and_takes_the_snapshots_along() {
 #[test]
 fn a_trouble_of_ceph_moves_no_server() {
     let mut cluster = Cluster::on_ceph();
-    cluster.report(ONE, cluster.state().fault_news(ONE, HostFault::Pool(shared(ONE).pool), true).unwrap());
+    cluster.report(ONE, cluster.state().fault_report(ONE, HostFault::Pool(shared(ONE).pool), true).unwrap());
     cluster.world.pass(600);
     assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
 }

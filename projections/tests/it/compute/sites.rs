@@ -98,8 +98,8 @@ impl Cluster {
     }
 
     pub(super) fn hear(&mut self, taken_over: &[VpsId]) -> Vec<Event> {
-        let told = self.state().returned_from("other");
-        self.learn(RemoteReport::SiteAnswered { site: name(), told, taken_over: Ok(taken_over.to_vec()) })
+        let reported = self.state().returned_from("other");
+        self.learn(RemoteReport::SiteAnswered { site: name(), reported, taken_over: Ok(taken_over.to_vec()) })
             .unwrap()
     }
 }

@@ -351,12 +351,12 @@ impl Cluster {
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
             let others = known.chain(broken).filter(|fault| !is_uplink(fault));
             let news = others
-                .filter_map(|fault| self.state().fault_news(host, fault.clone(), broken.contains(fault)));
+                .filter_map(|fault| self.state().fault_report(host, fault.clone(), broken.contains(fault)));
             let uplinks = self.state().networks().filter_map(|network| {
                 let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
                 let verdict =
                     self.site.shells.get(&host).and_then(|shell| shell.probe_verdict(&network.name));
-                self.state().uplink_news(host, network, Some(lacks_carrier), verdict)
+                self.state().uplink_report(host, network, Some(lacks_carrier), verdict)
             });
             for report in Vec::from_iter(uplinks.chain(news)) {
                 self.report_from(host, report);

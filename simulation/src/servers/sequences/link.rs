@@ -123,7 +123,7 @@ impl World {
         }
         let taken = self.site.state().taken_from(SOURCE).map(|vps| other_id(vps.id)).collect();
         let taken_over = is_up.then_some(taken).ok_or_else(|| problem(ProblemCode::TargetUnreachable));
-        drop(self.source.report(RemoteReport::SiteAnswered { site: SITE.to_owned(), told, taken_over }));
+        drop(self.source.report(RemoteReport::SiteAnswered { site: SITE.to_owned(), reported: told, taken_over }));
         if is_up {
             self.hear_of_power_at_site();
         }

@@ -19,14 +19,14 @@ impl World {
     pub(super) fn tell_site(&mut self, only: Option<VpsId>) {
         let (state, accounts) = (self.source.state(), self.source.model.accounts());
         let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
-        let told = servers.map(|id| state.tell_of(accounts, *id)).collect();
-        for part in self.site.state().news_of_source(SOURCE, told) {
-            drop(self.site.report(RemoteReport::ServersTold(SOURCE.to_owned(), part)));
+        let told = servers.map(|id| state.report_for_sites(accounts, *id)).collect();
+        for part in self.site.state().unrecorded_from_source(SOURCE, told) {
+            drop(self.site.report(RemoteReport::ServersReported(SOURCE.to_owned(), part)));
         }
     }
 
     pub(super) fn hear_of_power_at_site(&mut self) {
-        let news = self.source.state().news_of_site(SITE, &self.site.state().power_for_source(SOURCE));
+        let news = self.source.state().unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
         if !news.is_empty() {
             drop(self.source.report(RemoteReport::PowerAtSite(SITE.to_owned(), news)));
         }

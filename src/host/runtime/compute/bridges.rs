@@ -68,7 +68,7 @@ impl EngineHost {
             had_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
             let verdict = lock(&self.probe_verdicts).get(&network.name).copied();
             let report =
-                self.host.views().compute.uplink_news(self.local_host_id(), &network, lacks_carrier, verdict);
+                self.host.views().compute.uplink_report(self.local_host_id(), &network, lacks_carrier, verdict);
             if let Some(report) = report {
                 self.report(report).await?;
             }

@@ -204,7 +204,7 @@ impl EngineHost {
         else {
             return Ok(());
         };
-        let is_news = self.host.views().compute.is_capacity_news(self.local_host_id(), &capacity);
+        let is_news = self.host.views().compute.is_capacity_unrecorded(self.local_host_id(), &capacity);
         if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
     }
 

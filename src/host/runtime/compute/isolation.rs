@@ -176,7 +176,7 @@ impl IsolationTask {
             Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
         };
         own.map(|vps| (vps.id, packets_of(vps.id)))
-            .filter(|(vps, packets)| compute.is_filter_news(*vps, packets, now))
+            .filter(|(vps, packets)| compute.is_filter_report_unrecorded(*vps, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()
     }

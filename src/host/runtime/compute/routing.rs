@@ -8,7 +8,7 @@ use engine_protocol::{EngineRequest, EngineResponse, Routing};
 use log_format::event::HostFault;
 use log_format::ids::HostId;
 use projections::decide::Compute;
-use projections::plan::routing::{news, routing};
+use projections::plan::routing::{unrecorded_reports, routing};
 use projections::read::Hosting;
 
 use super::host::EngineHost;
@@ -90,7 +90,7 @@ impl RoutingTask {
         let reports = {
             let compute = &host.views().compute;
             seen.silent = self.lastingly_silent(compute, &seen.silent, now);
-            news(compute, host.identity.host, seen)
+            unrecorded_reports(compute, host.identity.host, seen)
         };
         for report in reports {
             self.engines.report(report).await?;

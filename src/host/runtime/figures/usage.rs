@@ -160,7 +160,7 @@ impl UsageTask {
             let mut sizes =
                 counters.iter().filter_map(|(id, own)| Some((compute.vps(*id)?, own.volume_bytes?)));
             sizes
-                .find(|(vps, bytes)| compute.is_size_news(vps, *bytes))
+                .find(|(vps, bytes)| compute.is_size_unrecorded(vps, *bytes))
                 .map(|(vps, bytes)| Report::VolumeSize(vps.id, bytes))
         };
         if let Some(report) = news {

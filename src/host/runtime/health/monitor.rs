@@ -541,7 +541,7 @@ fn pool_news(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Rep
         compute.faults_of(this).map(|(fault, _)| fault).filter(|fault| matches!(fault, HostFault::Pool(_)));
     known
         .chain(&broken)
-        .filter_map(|fault| compute.fault_news(this, fault.clone(), broken.contains(fault)))
+        .filter_map(|fault| compute.fault_report(this, fault.clone(), broken.contains(fault)))
         .collect()
 }
 

@@ -70,7 +70,7 @@ pub enum Trusted {
 
 /// What a source tells its site of one server. It is also a part of their protocol, in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToldServer {
+pub struct ReportedServer {
     /// The server.
     pub vps: VpsId,
     /// Its state at the source.
@@ -276,12 +276,12 @@ pub enum RemoteReport {
         /// The name of the site.
         site: String,
         /// The finished failbacks that the question named.
-        told: Vec<(VpsId, RecoveryPointId)>,
+        reported: Vec<(VpsId, RecoveryPointId)>,
         /// The servers that the site has taken over, or why that is not known.
         taken_over: Result<Vec<VpsId>, Problem>,
     },
     /// The source with this name tells the states of servers.
-    ServersTold(String, Vec<ToldServer>),
+    ServersReported(String, Vec<ReportedServer>),
     /// The site with this name runs these servers, each with whether it is switched on there.
     PowerAtSite(String, Vec<(VpsId, bool)>),
     /// The task that tidies a repository has found this.

@@ -59,7 +59,7 @@ impl Compute {
     }
 
     /// Whether the log should record that a server's volume has this size.
-    pub fn is_size_news(&self, vps: &Vps, bytes: u64) -> bool {
+    pub fn is_size_unrecorded(&self, vps: &Vps, bytes: u64) -> bool {
         let known = self.disk_of(vps.id, &vps.profile);
         vps.profile.partition != SYSTEM
             && known / TOLERANCE_DIVISOR < known.abs_diff(counted(&vps.profile, bytes))
@@ -136,7 +136,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_volume_size(&self, id: VpsId, bytes: u64) -> Option<Vec<Event>> {
         let vps = self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)?;
         self.compute
-            .is_size_news(vps, bytes)
+            .is_size_unrecorded(vps, bytes)
             .then(|| vec![VolumeMeasured { subject: vps.subject(), bytes }.into()])
     }
 
@@ -171,7 +171,7 @@ impl Rules<'_> {
             return Some(RecoveryPointMeasured { point: job.point(), bytes: *bytes }.into());
         }
         self.compute
-            .is_size_news(vps, *bytes)
+            .is_size_unrecorded(vps, *bytes)
             .then(|| VolumeMeasured { subject: vps.subject(), bytes: *bytes }.into())
     }
 

@@ -59,14 +59,14 @@ impl Rules<'_> {
 
     /// The server was deleted meanwhile, or before. What it has written here is left behind, with
     /// the host's own account of its settings if the log has none.
-    pub(super) fn record_run_of_deleted(&self, id: VpsId, pool: String, told: VpsSpec) -> Option<Vec<Event>> {
+    pub(super) fn record_run_of_deleted(&self, id: VpsId, pool: String, reported: VpsSpec) -> Option<Vec<Event>> {
         let (host, compute) = (self.command.origin.host, self.compute);
         (compute.vps(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let mut events = Vec::new();
         if compute.granted_to(id).is_none() {
             events.push(
-                ServerRemembered { vps: id, profile: self.checked_foreign_spec(&told, SYSTEM).ok()? }.into(),
+                ServerRemembered { vps: id, profile: self.checked_foreign_spec(&reported, SYSTEM).ok()? }.into(),
             );
         }
         let point = RecoveryPointId::new(self.unique_bytes(b"left behind"));

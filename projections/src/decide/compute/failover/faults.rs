@@ -36,7 +36,7 @@ impl Compute {
     }
 
     /// The report of a host that has a fault or not, unless the log knows that.
-    pub fn fault_news(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
+    pub fn fault_report(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
         let is_news = self.fault_since(host, &fault).is_some() != is_there;
         is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
     }

@@ -84,7 +84,7 @@ impl Compute {
     }
 
     /// Whether the log should get what a host sees of its encryption.
-    pub fn is_encryption_news(&self, host: HostId, seen: &HostEncryption) -> bool {
+    pub fn is_encryption_unrecorded(&self, host: HostId, seen: &HostEncryption) -> bool {
         self.has(Feature::EncryptedTunnels) && self.encryption_of(host).cloned().unwrap_or_default() != *seen
     }
 
@@ -174,7 +174,7 @@ impl Rules<'_> {
         self.compute.host(host)?;
         let is_bounded =
             seen.keys.len() <= Lane::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
-        let is_news = is_bounded && self.compute.is_encryption_news(host, &seen);
+        let is_news = is_bounded && self.compute.is_encryption_unrecorded(host, &seen);
         is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
     }
 

@@ -39,7 +39,7 @@ impl Compute {
     }
 
     /// Whether the log should get a hook's result: its success, and its first failure.
-    pub fn is_hook_news(&self, host: HostId, result: &HookResult) -> bool {
+    pub fn is_hook_result_unrecorded(&self, host: HostId, result: &HookResult) -> bool {
         self.routes.holders.get(&result.address).is_some_and(|holder| {
             (holder.host, holder.generation) == (host, result.generation)
                 && holder.hook.as_ref().is_none_or(|known| known.is_err() && result.problem.is_none())
@@ -60,7 +60,7 @@ impl Compute {
     }
 
     /// Whether the log should get the limit that a host's hook names.
-    pub fn is_limit_news(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
+    pub fn is_hook_limit_unrecorded(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
         let known = self.routes.limits.get(hook).and_then(|by_host| by_host.get(&host));
         known.copied() != limit
     }
@@ -167,13 +167,13 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let is_named = self.compute.routes.networks.values().any(|own| own.on_move.as_ref() == Some(&hook));
-        (is_named && self.compute.is_limit_news(host, &hook, limit))
+        (is_named && self.compute.is_hook_limit_unrecorded(host, &hook, limit))
             .then(|| vec![HookLimitFound { host, hook, requests_an_hour: limit }.into()])
     }
 
     pub(in crate::decide::compute) fn record_hook(&self, result: HookResult) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        self.compute.is_hook_news(host, &result).then(|| {
+        self.compute.is_hook_result_unrecorded(host, &result).then(|| {
             let problem = result.problem.map(|text| text.chars().take(MAX_PROBLEM_CHARACTERS).collect());
             vec![AddressRouted { address: result.address, host, problem }.into()]
         })

@@ -84,7 +84,7 @@ impl Compute {
     }
 
     /// Whether the log should get this list of a server's filtered packets now.
-    pub fn is_filter_news(&self, vps: VpsId, packets: &[Filtered], now: Timestamp) -> bool {
+    pub fn is_filter_report_unrecorded(&self, vps: VpsId, packets: &[Filtered], now: Timestamp) -> bool {
         self.filtered.get(&vps).map_or(!packets.is_empty(), |(since, known)| {
             let has_only_grown = known.iter().all(|packet| packets.contains(packet));
             known != packets && (has_only_grown || FILTER_REPORT_INTERVAL <= now.since(*since))
@@ -100,7 +100,7 @@ impl Rules<'_> {
         let event = |(id, mut packets): (VpsId, Vec<Filtered>)| {
             let vps = self.compute.vps(id).filter(|vps| vps.place.host == self.command.origin.host)?;
             packets.truncate(PacketsFiltered::MAX);
-            let is_news = self.compute.is_filter_news(id, &packets, self.now.log);
+            let is_news = self.compute.is_filter_report_unrecorded(id, &packets, self.now.log);
             is_news.then(|| PacketsFiltered { subject: vps.subject(), packets }.into())
         };
         reports.into_iter().take(Compute::MAX_FILTER_REPORTS).filter_map(event).collect()

@@ -115,7 +115,7 @@ impl Compute {
 
     /// The report that a host has lost a network or has it again, by its probes and by whether its
     /// bridge lacks a carrier. `None`: the log knows that, or neither says anything.
-    pub fn uplink_news(
+    pub fn uplink_report(
         &self,
         host: HostId,
         network: &VpsNetwork,
@@ -139,7 +139,7 @@ impl Compute {
             let is_reached = self.path_of(host, &network.name).is_some_and(|path| path.gateway.is_some());
             lacks_carrier.or(is_reached.then_some(false))?
         };
-        self.fault_news(host, HostFault::Uplink(network.name.clone()), is_lost)
+        self.fault_report(host, HostFault::Uplink(network.name.clone()), is_lost)
     }
 
     /// Why a host does not reach a network, and what to do about it.

@@ -47,7 +47,7 @@ impl Compute {
     }
 
     /// Whether a host's capacity differs enough from the log's for a report.
-    pub fn is_capacity_news(&self, host: HostId, found: &Capacity) -> bool {
+    pub fn is_capacity_unrecorded(&self, host: HostId, found: &Capacity) -> bool {
         let Some(known) = self.capacity_of(host) else { return true };
         let has_changed = |now: &PoolRoom| {
             room_of(known, &now.pool).is_none_or(|then| {
@@ -117,7 +117,7 @@ impl Rules<'_> {
         let host = self.command.origin.host;
         capacity.taken_macs.truncate(Capacity::MAX_MACS);
         capacity.pools.retain(|room| self.compute.pool(&PoolRef { host, pool: room.pool.clone() }).is_some());
-        if !self.compute.is_capacity_news(host, &capacity) {
+        if !self.compute.is_capacity_unrecorded(host, &capacity) {
             return Vec::new();
         }
         let judged = capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room));

@@ -15,8 +15,8 @@ const MAX_REMOVED: usize = 4_096;
 impl Compute {
     /// The first server that had the data of this one, which may be deleted or a source's.
     pub(in crate::decide::compute) fn ancestor_of(&self, id: VpsId) -> VpsId {
-        let told = || Some(self.told_of(id)?.settings.as_ref()?.ancestor);
-        self.history_of(id).map(|history| history.ancestor).or_else(told).unwrap_or(id)
+        let reported = || Some(self.reported_state_of(id)?.settings.as_ref()?.ancestor);
+        self.history_of(id).map(|history| history.ancestor).or_else(reported).unwrap_or(id)
     }
 
     pub(in crate::decide::compute) fn note_ancestor(&mut self, id: VpsId, of: VpsId) {
@@ -37,9 +37,9 @@ impl Compute {
         };
         let is_at_source = |id: &VpsId| {
             self.ancestor_of(*id) == ancestor
-                && self.told_of(*id).is_none_or(|told| told.state != SourceState::Deleted)
+                && self.reported_state_of(*id).is_none_or(|reported| reported.state != SourceState::Deleted)
         };
-        let mut of_sources = self.sites.servers.keys().chain(self.sites.told.keys());
+        let mut of_sources = self.sites.servers.keys().chain(self.sites.reported.keys());
         self.servers().any(|vps| Some(vps.id) != own && is_twin(vps))
             || of_sources.any(|id| Some(*id) != own && is_at_source(id))
             || self.deleted.values().any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
@@ -66,7 +66,7 @@ impl Compute {
             || self.removed_servers.contains(&id)
             || self.kept_server(id).is_some()
             || self.points_of(id).iter().any(is_taken_here)
-            || self.told_of(id).is_some_and(|told| told.state == SourceState::Deleted)
+            || self.reported_state_of(id).is_some_and(|reported| reported.state == SourceState::Deleted)
     }
 
     /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster

@@ -76,7 +76,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_site_answer(
         &self,
         site: &str,
-        told: &[(VpsId, RecoveryPointId)],
+        reported: &[(VpsId, RecoveryPointId)],
         taken_over: Result<Vec<VpsId>, Problem>,
     ) -> Decided {
         self.target_site(site)?;
@@ -86,7 +86,7 @@ impl Rules<'_> {
         let mut events =
             Vec::from_iter(is_news.then(|| SiteJudged { site: site.to_owned(), problem }.into()));
         if let Ok(taken_over) = taken_over {
-            let changes = self.compute.servers().map(|vps| self.follow_site(site, vps, told, &taken_over));
+            let changes = self.compute.servers().map(|vps| self.follow_site(site, vps, reported, &taken_over));
             events.extend(changes.filter(|own| !own.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
             let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
             let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
@@ -102,7 +102,7 @@ impl Rules<'_> {
         &self,
         site: &str,
         vps: &Vps,
-        told: &[(VpsId, RecoveryPointId)],
+        reported: &[(VpsId, RecoveryPointId)],
         taken_over: &[VpsId],
     ) -> Vec<Event> {
         let away = self.compute.sites.away.get(&vps.id);
@@ -110,7 +110,7 @@ impl Rules<'_> {
         // failback that its question did not name.
         let is_concerned = match away {
             Some(away) => {
-                away.site == site && away.returned.is_none_or(|last| told.contains(&(vps.id, last)))
+                away.site == site && away.returned.is_none_or(|last| reported.contains(&(vps.id, last)))
             }
             None => self.compute.sent_to(site).contains(&vps.id) || self.is_sent_to(site, vps),
         };

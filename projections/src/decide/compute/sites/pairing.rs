@@ -93,7 +93,7 @@ impl Compute {
         self.sites.by_name.remove(name);
         self.sites.servers.retain(|_, own| own.site != name);
         self.sites.away.retain(|_, away| away.site != name);
-        self.sites.told.retain(|_, told| told.site != name);
+        self.sites.reported.retain(|_, reported| reported.site != name);
         if 2 * MAX_SITES < self.sites.sent.len() {
             let paired = Vec::from_iter(self.sites().map(|state| state.site.id));
             self.sites.sent.retain(|id, _| paired.contains(id));
@@ -144,7 +144,7 @@ impl Compute {
     pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: VpsId, epoch: Epoch) {
         self.sites.away.remove(&id);
         self.change_source_server(id, |own| (own.epoch, own.returning) = (epoch.next(), None));
-        self.sites.told.entry(id).and_modify(|told| told.is_stopped_here = false);
+        self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
     }
 }
 

@@ -10,18 +10,18 @@ use log_format::event::{
 use log_format::ids::VpsId;
 
 use crate::decide::Accounts;
-use crate::decide::compute::command::ToldServer;
+use crate::decide::compute::command::ReportedServer;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::job::Job;
-use crate::decide::compute::state::sites::ToldState;
+use crate::decide::compute::state::sites::ReportedState;
 use crate::decide::compute::state::{Compute, VpsState};
 use crate::decide::compute::values::check_name;
 
 /// The most servers of which a source tells one site, deleted ones included.
-const MAX_TOLD: usize = 2 * MAX_SERVERS;
+const MAX_REPORTED: usize = 2 * MAX_SERVERS;
 /// The most servers whose state one log entry records.
-const MAX_TOLD_PER_ENTRY: usize = 64;
+const MAX_REPORTED_PER_ENTRY: usize = 64;
 
 /// The source's side.
 impl Compute {
@@ -34,7 +34,7 @@ impl Compute {
         let Some(pairing) = self.site(site).map(|state| state.site.id) else { return };
         let sent = self.sites.sent.entry(pairing).or_default();
         sent.extend((!sent.contains(&id)).then_some(id));
-        if MAX_TOLD < sent.len()
+        if MAX_REPORTED < sent.len()
             && let Some(oldest) = sent.iter().position(|id| !self.servers.contains_key(id))
         {
             sent.remove(oldest);
@@ -47,9 +47,9 @@ impl Compute {
     }
 
     /// What this cluster tells its sites of a server.
-    pub fn tell_of(&self, accounts: &Accounts, id: VpsId) -> ToldServer {
+    pub fn report_for_sites(&self, accounts: &Accounts, id: VpsId) -> ReportedServer {
         let Some(vps) = self.vps(id).filter(|vps| self.state_of(vps) != VpsState::Deleting) else {
-            return ToldServer { vps: id, state: SourceState::Deleted, settings: None };
+            return ReportedServer { vps: id, state: SourceState::Deleted, settings: None };
         };
         let state = if accounts.suspension(&vps.profile.partition).is_some() {
             SourceState::Suspended
@@ -65,24 +65,24 @@ impl Compute {
             trunks: vps.profile.trunks(),
             ancestor: vps.history.ancestor,
         };
-        ToldServer { vps: id, state, settings: Some(settings) }
+        ReportedServer { vps: id, state, settings: Some(settings) }
     }
 
     /// Those of a site's servers, each with whether it is switched on there, for which the log has
     /// the opposite.
-    pub fn news_of_site(&self, site: &str, servers: &[(VpsId, bool)]) -> Vec<(VpsId, bool)> {
-        let is_news = |(id, is_on): &(VpsId, bool)| {
+    pub fn unrecorded_from_site(&self, site: &str, servers: &[(VpsId, bool)]) -> Vec<(VpsId, bool)> {
+        let is_unrecorded = |(id, is_on): &(VpsId, bool)| {
             self.taken_over_by(*id).is_some_and(|away| away.site == site && away.is_off == *is_on)
         };
-        servers.iter().copied().filter(is_news).take(MAX_TOLD_PER_ENTRY).collect()
+        servers.iter().copied().filter(is_unrecorded).take(MAX_REPORTED_PER_ENTRY).collect()
     }
 }
 
 /// The site's side.
 impl Compute {
     /// What a source has told of its server; `None`: nothing, as a source of version 0.1.0.
-    pub fn told_of(&self, vps: VpsId) -> Option<&ToldState> {
-        self.sites.told.get(&vps)
+    pub fn reported_state_of(&self, vps: VpsId) -> Option<&ReportedState> {
+        self.sites.reported.get(&vps)
     }
 
     /// The state because of which a takeover of all servers of a source leaves this one out.
@@ -91,7 +91,7 @@ impl Compute {
         if log_format::planted::is_on("site_starts_all") {
             return None;
         }
-        self.told_of(vps).map(|told| told.state).filter(|state| *state != SourceState::Running)
+        self.reported_state_of(vps).map(|reported| reported.state).filter(|state| *state != SourceState::Running)
     }
 
     /// Whether a person here has switched off a server that this cluster runs for a source.
@@ -103,7 +103,7 @@ impl Compute {
     }
 
     pub(super) fn is_stopped_for_source(&self, id: VpsId) -> bool {
-        self.told_of(id).is_some_and(|told| told.is_stopped_here)
+        self.reported_state_of(id).is_some_and(|reported| reported.is_stopped_here)
     }
 
     /// The servers that this cluster has taken over from a source, by their ids there. Each comes
@@ -117,40 +117,40 @@ impl Compute {
 
     /// What a source has told and the log lacks, with the ids of this cluster, in parts that fit a
     /// log entry.
-    pub fn news_of_source(&self, site: &str, told: Vec<ToldServer>) -> Vec<Vec<ToldServer>> {
+    pub fn unrecorded_from_source(&self, site: &str, reported: Vec<ReportedServer>) -> Vec<Vec<ReportedServer>> {
         let Some(pairing) = self.site(site).map(|state| &state.site) else { return Vec::new() };
-        let own = told.into_iter().take(MAX_TOLD).map(|ToldServer { vps, state, settings }| {
+        let own = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { vps, state, settings }| {
             let settings = settings.filter(is_valid);
             let settings =
                 settings.map(|own| SettingsAtSource { ancestor: pairing.other_id(own.ancestor), ..own });
-            ToldServer { vps: pairing.other_id(vps), state, settings }
+            ReportedServer { vps: pairing.other_id(vps), state, settings }
         });
-        let news = Vec::from_iter(own.filter(|told| self.is_news(site, told)));
-        news.chunks(MAX_TOLD_PER_ENTRY).map(<[ToldServer]>::to_vec).collect()
+        let news = Vec::from_iter(own.filter(|reported| self.is_unrecorded(site, reported)));
+        news.chunks(MAX_REPORTED_PER_ENTRY).map(<[ReportedServer]>::to_vec).collect()
     }
 
     /// A source can speak only of its own servers, and of those that it has yet to send.
-    fn is_news(&self, site: &str, told: &ToldServer) -> bool {
-        match (self.told_of(told.vps), self.source_server(told.vps)) {
+    fn is_unrecorded(&self, site: &str, reported: &ReportedServer) -> bool {
+        match (self.reported_state_of(reported.vps), self.source_server(reported.vps)) {
             (Some(known), _) => {
-                let has_other_settings = told.settings.is_some() && told.settings != known.settings;
-                known.site == site && (known.state != told.state || has_other_settings)
+                let has_other_settings = reported.settings.is_some() && reported.settings != known.settings;
+                known.site == site && (known.state != reported.state || has_other_settings)
             }
             (None, Some(own)) => own.site == site,
             (None, None) => {
-                told.state != SourceState::Deleted
-                    && self.vps(told.vps).is_none()
-                    && self.points_of(told.vps).is_empty()
+                reported.state != SourceState::Deleted
+                    && self.vps(reported.vps).is_none()
+                    && self.points_of(reported.vps).is_empty()
             }
         }
     }
 
     pub(in crate::decide::compute) fn apply_source_server_set(&mut self, set: &SourceServerSet) {
         let SourceServerSet { site, vps, state, settings, is_stopped_here } = set.clone();
-        let before = self.sites.told.remove(&vps);
+        let before = self.sites.reported.remove(&vps);
         if state != SourceState::Deleted || self.source_server(vps).is_some() {
-            let settings = settings.or(before.and_then(|told| told.settings));
-            self.sites.told.insert(vps, ToldState { site, state, settings, is_stopped_here });
+            let settings = settings.or(before.and_then(|reported| reported.settings));
+            self.sites.reported.insert(vps, ReportedState { site, state, settings, is_stopped_here });
         }
     }
 }
@@ -164,25 +164,25 @@ fn is_valid(settings: &SettingsAtSource) -> bool {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn record_told_servers(
+    pub(in crate::decide::compute) fn record_reported_servers(
         &self,
         site: &str,
-        mut servers: Vec<ToldServer>,
+        mut servers: Vec<ReportedServer>,
     ) -> Decided {
         self.source(site)?;
-        let has_room = self.compute.sites.told.values().filter(|told| told.site == site).count() < MAX_TOLD;
-        servers.truncate(MAX_TOLD_PER_ENTRY);
-        servers.retain(|told| {
-            self.compute.is_news(site, told) && (has_room || self.compute.told_of(told.vps).is_some())
+        let has_room = self.compute.sites.reported.values().filter(|reported| reported.site == site).count() < MAX_REPORTED;
+        servers.truncate(MAX_REPORTED_PER_ENTRY);
+        servers.retain(|reported| {
+            self.compute.is_unrecorded(site, reported) && (has_room || self.compute.reported_state_of(reported.vps).is_some())
         });
-        Ok(servers.into_iter().flat_map(|told| self.follow_source(site, told)).collect())
+        Ok(servers.into_iter().flat_map(|reported| self.follow_source(site, reported)).collect())
     }
 
     /// A server that runs here stops when its source deletes it or suspends its customer, and starts
     /// again with the end of that suspension. A stop at the source concerns only the copy there.
-    fn follow_source(&self, site: &str, ToldServer { vps: id, state, settings }: ToldServer) -> Vec<Event> {
+    fn follow_source(&self, site: &str, ReportedServer { vps: id, state, settings }: ReportedServer) -> Vec<Event> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
-        let has_changed = self.compute.told_of(id).is_none_or(|known| known.state != state);
+        let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);
         let is_returning = self.compute.source_server(id).is_some_and(|own| own.returning.is_some());
         let (was_stopped, vps) = (self.compute.is_stopped_for_source(id), self.compute.vps(id));
         let is_on = vps.is_some_and(|vps| vps.is_on || (is_returning && !self.compute.is_off_here(id)));
@@ -206,6 +206,6 @@ impl Rules<'_> {
                     .into(),
             )
         };
-        self.compute.news_of_site(site, servers).into_iter().filter_map(set).collect()
+        self.compute.unrecorded_from_site(site, servers).into_iter().filter_map(set).collect()
     }
 }

@@ -73,16 +73,16 @@ impl Compute {
         let newest = self.points_from_site(point.vps).rfind(is_sent).unwrap_or(point);
         spec.set(VpsOption::Reachability(newest.profile.reachability().clone()));
         spec.set(VpsOption::Ports(newest.profile.ports().clone()));
-        if let Some(told) = self.told_of(point.vps).and_then(|told| told.settings.as_ref()) {
+        if let Some(reported) = self.reported_state_of(point.vps).and_then(|reported| reported.settings.as_ref()) {
             let card = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);
                 Nic { mac: then.map_or(now.mac, |then| then.mac), ..now.clone() }
             };
-            spec.nics = told.nics.iter().filter(|card| !card.addresses.is_empty()).map(card).collect();
+            spec.nics = reported.nics.iter().filter(|card| !card.addresses.is_empty()).map(card).collect();
             spec.nics.sort_by_key(|card| card.number);
             spec.nics.dedup_by_key(|card| card.number);
-            spec.name.clone_from(&told.name);
-            spec.set(VpsOption::Trunks(told.trunks));
+            spec.name.clone_from(&reported.name);
+            spec.set(VpsOption::Trunks(reported.trunks));
         }
         spec
     }
@@ -91,13 +91,13 @@ impl Compute {
     pub(in crate::decide::compute) fn addresses_for_takeovers(
         &self,
     ) -> impl Iterator<Item = (VpsId, IpAddr)> {
-        let told = self.sites.told.iter().filter(|(_, told)| told.state != SourceState::Deleted);
-        let told = told.filter_map(|(id, told)| Some((*id, &told.site, &told.settings.as_ref()?.nics)));
-        let untold = self.sites.servers.iter().filter(|(id, _)| self.told_of(**id).is_none());
+        let reported = self.sites.reported.iter().filter(|(_, reported)| reported.state != SourceState::Deleted);
+        let reported = reported.filter_map(|(id, reported)| Some((*id, &reported.site, &reported.settings.as_ref()?.nics)));
+        let untold = self.sites.servers.iter().filter(|(id, _)| self.reported_state_of(**id).is_none());
         let untold = untold.filter_map(|(id, own)| {
             Some((*id, &own.site, &self.points_from_site(*id).next_back()?.profile.nics))
         });
-        told.chain(untold).flat_map(move |(id, site, nics)| {
+        reported.chain(untold).flat_map(move |(id, site, nics)| {
             let policy = self.site(site).and_then(|state| state.site.policy());
             nics.iter().flat_map(|card| &card.addresses).filter_map(move |own| {
                 let (_, range) = self.mapped_range(&own.network, policy?)?;

@@ -385,7 +385,7 @@ impl Compute {
         let id = set.subject.id;
         if set.is_on {
             self.change_source_server(id, |own| own.returning = None);
-            self.sites.told.entry(id).and_modify(|told| told.is_stopped_here = false);
+            self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
             self.servers.entry(id).and_modify(|vps| vps.was_stopped_at_site = false);
         }
         for job in &self.open {

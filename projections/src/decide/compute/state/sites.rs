@@ -38,7 +38,8 @@ pub struct SourceServer {
 
 /// What a source has told of one of its servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ToldState {
+#[serde(rename = "ToldState")]
+pub struct ReportedState {
     /// The name of the source.
     pub site: String,
     /// The server's state there.
@@ -67,7 +68,8 @@ pub(in crate::decide::compute) struct Sites {
     pub(in crate::decide::compute) by_name: BTreeMap<String, SiteState>,
     pub(in crate::decide::compute) servers: BTreeMap<VpsId, SourceServer>,
     pub(in crate::decide::compute) away: BTreeMap<VpsId, ServerAtSite>,
-    pub(in crate::decide::compute) told: BTreeMap<VpsId, ToldState>,
+    #[serde(rename = "told")]
+    pub(in crate::decide::compute) reported: BTreeMap<VpsId, ReportedState>,
     /// The servers that each target may have a copy of, deleted ones too, in the order of their
     /// first copy. They outlast the end of a pairing, since it may be made again.
     pub(in crate::decide::compute) sent: BTreeMap<PairingId, Vec<VpsId>>,

@@ -133,7 +133,7 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         let state = scene.cluster.state();
         let lan = state.network("lan").unwrap();
         let is_lost =
-            |lacks_carrier, verdict| state.uplink_news(host, lan, Some(lacks_carrier), verdict).is_some();
+            |lacks_carrier, verdict| state.uplink_report(host, lan, Some(lacks_carrier), verdict).is_some();
         assert!(!is_lost(false, Some(ProbeVerdict::Outvoted)) && !is_lost(false, None));
         assert!(is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted)));
         assert_eq!(state.path_trouble(host, lan), None);

@@ -130,7 +130,7 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 fn report_fault(scene: &mut Scene, fault: HostFault, is_there: bool) {
-    let report = scene.cluster.state().fault_news(ONE, fault, is_there).unwrap();
+    let report = scene.cluster.state().fault_report(ONE, fault, is_there).unwrap();
     scene.cluster.report(ONE, report);
 }
 

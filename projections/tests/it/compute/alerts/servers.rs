@@ -169,7 +169,7 @@ fn fail_to_tidy(scene: &mut Scene) {
 fn miss_the_site(scene: &mut Scene) {
     *scene = Scene::of(Cluster::as_source());
     let (site, told, taken_over) = (SITE.to_owned(), Vec::new(), Err(problem()));
-    scene.cluster.learn(RemoteReport::SiteAnswered { site, told, taken_over }).unwrap();
+    scene.cluster.learn(RemoteReport::SiteAnswered { site, reported: told, taken_over }).unwrap();
 }
 
 fn hear_of_a_takeover(scene: &mut Scene) {

@@ -364,7 +364,7 @@ impl World {
     fn desire_current_power(&mut self, server: Server, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
         // Only its source can end the stop that it has caused, once they are paired again.
-        let is_held = self.site.state().told_of(server.1).is_some_and(|told| told.is_stopped_here);
+        let is_held = self.site.state().reported_state_of(server.1).is_some_and(|told| told.is_stopped_here);
         if server.0 == Side::Source
             || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
         {

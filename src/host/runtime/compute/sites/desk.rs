@@ -17,7 +17,7 @@ use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
 use log_format::ids::{JobId, PairingId, RecoveryPointId, VpsId};
 use projections::decide::{
-    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ToldServer, quota_text, site_feed_name,
+    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text, site_feed_name,
 };
 use projections::feeds::{self, Named};
 use projections::plan::manifests::found_copy;
@@ -164,8 +164,8 @@ impl SiteDesk {
             SiteRequest::Status { open, done } => {
                 return answer(stream, &self.status(site, &open, &done).await?).await;
             }
-            SiteRequest::Servers(told) => {
-                return answer(stream, &self.hear_of_servers(site, told).await?).await;
+            SiteRequest::Servers(reported) => {
+                return answer(stream, &self.hear_of_servers(site, reported).await?).await;
             }
             SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
@@ -234,13 +234,13 @@ impl SiteDesk {
     async fn hear_of_servers(
         &self,
         site: &Site,
-        told: Vec<ToldServer>,
+        reported: Vec<ReportedServer>,
     ) -> Result<Vec<(VpsId, bool)>, Problem> {
         let host = &self.engines.host;
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
-        let news = host.views().compute.news_of_source(&site.name, told);
+        let news = host.views().compute.unrecorded_from_source(&site.name, reported);
         for part in news {
-            self.engines.report_remote(RemoteReport::ServersTold(site.name.clone(), part)).await?;
+            self.engines.report_remote(RemoteReport::ServersReported(site.name.clone(), part)).await?;
         }
         Ok(host.views().compute.power_for_source(&site.name))
     }
@@ -374,7 +374,7 @@ impl SiteDesk {
     ) -> Result<TransferRequest, Problem> {
         self.require_own_host(site)?;
         let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), vps, point, is_last };
-        let (began, mut told, mut asked) = (Instant::now(), Instant::now(), None);
+        let (began, mut reported, mut asked) = (Instant::now(), Instant::now(), None);
         while began.elapsed() < SNAPSHOT_TIMEOUT {
             let revision = Some(self.engines.host.views().compute.revision());
             if std::mem::replace(&mut asked, revision) != revision {
@@ -387,8 +387,8 @@ impl SiteDesk {
                     return Ok(transfer_of(Fence { vps, epoch: own.epoch }, point, &own.place));
                 }
             }
-            if KEEP_ALIVE_INTERVAL <= told.elapsed() {
-                told = Instant::now();
+            if KEEP_ALIVE_INTERVAL <= reported.elapsed() {
+                reported = Instant::now();
                 wire::send_frame(stream, Frame::Data(Vec::new())).await?;
             }
             sleep(LOOK_INTERVAL).await;

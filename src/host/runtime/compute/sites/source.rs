@@ -10,7 +10,7 @@ use engine_protocol::{Priority, TransferRequest};
 use engines::streams::{self, Admission};
 use log_format::event::{Limiter, Problem, ProblemCode, Rate, SiteRole, Transfer};
 use log_format::ids::{PairingId, VpsId};
-use projections::decide::{RemoteReport, ToldServer};
+use projections::decide::{RemoteReport, ReportedServer};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
@@ -124,11 +124,11 @@ impl EngineHost {
             self.follow_site(site).await?;
         }
         // So no recovery point arrives before its server's state.
-        let told = {
+        let reported = {
             let views = self.host.views();
-            views.compute.tell_of(&views.accounts, transfer.fence.vps)
+            views.compute.report_for_sites(&views.accounts, transfer.fence.vps)
         };
-        self.tell_site(site, vec![told]).await?;
+        self.tell_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
         let sent = streams::ship(&self.client_for(transfer.job), connect, transfer, report).await;
@@ -175,7 +175,7 @@ impl EngineHost {
             (own, !is_quiet)
         };
         if is_news {
-            self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), told: done, taken_over })
+            self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), reported: done, taken_over })
                 .await?;
         }
         if problem.is_none() {
@@ -189,7 +189,7 @@ impl EngineHost {
     pub(in crate::runtime::compute) async fn tell_site(
         &self,
         site: &str,
-        servers: Vec<ToldServer>,
+        servers: Vec<ReportedServer>,
     ) -> Result<Vec<(VpsId, bool)>, Problem> {
         self.target(site).await?.ask(&SiteRequest::Servers(servers)).await
     }
@@ -202,7 +202,7 @@ impl EngineHost {
         };
         let servers =
             if has_any { self.tell_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
-        let news = self.host.views().compute.news_of_site(site, &servers);
+        let news = self.host.views().compute.unrecorded_from_site(site, &servers);
         if !news.is_empty() {
             drop(self.report_remote(RemoteReport::PowerAtSite(site.to_owned(), news)).await);
         }

@@ -8,7 +8,7 @@ use api::ports::RunsOn;
 use futures_util::future::join_all;
 use log_format::event::{Problem, SiteAllowlistSet};
 use log_format::ids::PairingId;
-use projections::decide::ToldServer;
+use projections::decide::ReportedServer;
 use sha2::{Digest, Sha256};
 
 use super::wire::SiteRequest;
@@ -40,12 +40,12 @@ pub(crate) struct SiteTask {
     engines: Arc<EngineHost>,
     sent: BTreeMap<PairingId, Sent>,
     /// What each site has last accepted about the servers, and when.
-    told: Mutex<BTreeMap<String, (Duration, Vec<ToldServer>)>>,
+    reported: Mutex<BTreeMap<String, (Duration, Vec<ReportedServer>)>>,
 }
 
 impl SiteTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, sent: BTreeMap::new(), told: Mutex::new(BTreeMap::new()) }
+        Self { engines, sent: BTreeMap::new(), reported: Mutex::new(BTreeMap::new()) }
     }
 
     /// The blocks of whole addresses and networks, and the allowlist.
@@ -65,15 +65,15 @@ impl SiteTask {
         let servers = {
             let views = self.engines.host.views();
             Vec::from_iter(
-                views.compute.sent_to(name).iter().map(|id| views.compute.tell_of(&views.accounts, *id)),
+                views.compute.sent_to(name).iter().map(|id| views.compute.report_for_sites(&views.accounts, *id)),
             )
         };
-        let told = || self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = told()
+        let reported = || self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_known = reported()
             .get(name)
             .is_some_and(|(at, known)| *known == servers && now < *at + STATES_REPEAT_INTERVAL);
         if !is_known && !servers.is_empty() && self.engines.tell_site(name, servers.clone()).await.is_ok() {
-            told().insert(name.to_owned(), (now, servers));
+            reported().insert(name.to_owned(), (now, servers));
         }
     }
 
@@ -112,8 +112,8 @@ impl BackgroundTask for SiteTask {
         let visits = targets.iter().map(|(id, name)| self.visit(name, self.sent.get(id).copied()));
         let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
         self.sent = targets.iter().zip(sent).filter_map(|((id, _), sent)| Some((*id, sent?))).collect();
-        let told = self.told.get_mut().unwrap_or_else(PoisonError::into_inner);
-        told.retain(|site, _| targets.iter().any(|(_, name)| name == site));
+        let reported = self.reported.get_mut().unwrap_or_else(PoisonError::into_inner);
+        reported.retain(|site, _| targets.iter().any(|(_, name)| name == site));
         let next = if targets.is_empty() { Next::OnLog } else { Next::After(STATUS_INTERVAL) };
         let problem = problems.into_iter().flatten().next();
         problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
