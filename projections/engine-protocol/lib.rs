@@ -62,7 +62,7 @@ pub use self::routing::{
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, PrerequisiteSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
-pub use self::shared::{Attachment, Inheritance, SharedRequest, image_pool};
+pub use self::shared::{Attachment, OrphanedImage, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::liveness::{

@@ -28,7 +28,7 @@ pub struct Attachment {
 /// An image that no server runs from, and whose host was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Inheritance {
+pub struct OrphanedImage {
     /// An image that was claimed in a later epoch is left alone.
     pub fence: Fence,
     /// The shared pool.
@@ -56,7 +56,7 @@ pub enum SharedRequest {
     Examine(String),
     /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a snapshot
     /// was asked for, and there was no volume.
-    Inherit(Inheritance),
+    Inherit(OrphanedImage),
 }
 
 /// The name under which a server's image in a shared pool is a pool of its own.

@@ -1,6 +1,6 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
-use engine_protocol::{Attachment, EngineRequest, Fence, Inheritance, SharedRequest};
+use engine_protocol::{Attachment, EngineRequest, Fence, OrphanedImage, SharedRequest};
 use log_format::event::{Condition, JobKind, Leftover, LeftoverKind, PoolRef, Step, VpsOption, VpsSpec};
 use log_format::ids::{Epoch, HostId, VpsId};
 
@@ -43,7 +43,7 @@ pub(super) fn detach(fence: Fence, place: &PoolRef) -> EngineRequest {
 
 pub(super) fn discard(fence: Fence, place: &PoolRef) -> EngineRequest {
     let pool = place.pool.clone();
-    EngineRequest::Shared(SharedRequest::Inherit(Inheritance { fence, pool, engine: None, keep_as: None }))
+    EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage { fence, pool, engine: None, keep_as: None }))
 }
 
 /// `None`: the host has yet to give up its own earlier connection to that image.
@@ -55,7 +55,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
     let abandoned = compute.abandoned_on(place.host).find(|(own, _)| own == vps).map(|(_, profile)| profile);
     let kept = compute.points_of(*vps).iter().find(|point| point.place == *place).map(|point| &point.profile);
     (!is_attached).then(|| {
-        EngineRequest::Shared(SharedRequest::Inherit(Inheritance {
+        EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
             fence: Fence { vps: *vps, epoch },
             pool: place.pool.clone(),
             engine: abandoned.or(kept).map(|profile| profile.engine),
@@ -68,7 +68,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
     let is_moving = || compute.open_jobs().any(|job| job.vps() == Some(leftover.vps) && job.keeps_volume());
     let is_abandoned = || {
-        compute.inheritance(leftover.vps, &leftover.place).is_some()
+        compute.image_to_inherit(leftover.vps, &leftover.place).is_some()
             || compute.abandoned_on(leftover.place.host).any(|(vps, _)| vps == leftover.vps)
     };
     let own = compute.vps(leftover.vps).filter(|vps| vps.place == leftover.place);

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{Attachment, Fence, Inheritance, Password};
+use engine_protocol::{Attachment, Fence, OrphanedImage, Password};
 use log_format::event::{CephPool, EngineKind, Problem};
 use log_format::ids::{Epoch, VpsId};
 use serde::{Deserialize, Serialize};
@@ -217,7 +217,7 @@ impl SharedPool {
     }
 
     /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
-    pub fn inherit(&self, wanted: &Inheritance) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
+    pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
         let (vps, _lock) = (wanted.fence.vps, self.lock(wanted.fence.vps)?);
         if wanted.engine.is_none() && self.is_full() {
             return self.discard(wanted.fence).map(|()| None);

@@ -203,7 +203,7 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     assert!(cluster.state().ties_of(ONE).copies.is_empty());
     cluster.order(CommandBody::RemoveHost { host: ONE });
     assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
-    let image = cluster.state().inheritance(cluster.pbx, &shared(TWO)).unwrap();
+    let image = cluster.state().image_to_inherit(cluster.pbx, &shared(TWO)).unwrap();
     assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.vps("pbx").epoch, None)));
 }
 

@@ -1,6 +1,6 @@
 //! The images that a host has in the shared pool. It follows the product's `stores/rbd.rs`.
 
-use engine_protocol::{EngineResponse, Fence, Inheritance, SharedRequest};
+use engine_protocol::{EngineResponse, Fence, OrphanedImage, SharedRequest};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, VpsId};
 
@@ -89,7 +89,7 @@ impl Engine {
         self.connect(ceph, vps)
     }
 
-    fn inherit(&mut self, ceph: &mut Ceph, wanted: &Inheritance) -> Result<(), Problem> {
+    fn inherit(&mut self, ceph: &mut Ceph, wanted: &OrphanedImage) -> Result<(), Problem> {
         let (vps, epoch) = (wanted.fence.vps, ceph.inherit(self.host, wanted.fence)?);
         let key = wanted.keep_as.map(|point| (SHARED.to_owned(), vps, point));
         if wanted.engine.is_none() {

@@ -1,6 +1,6 @@
 //! Clears up an image whose host was removed. Its server may run here meanwhile, from another pool.
 
-use engine_protocol::Inheritance;
+use engine_protocol::OrphanedImage;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{RecoveryPointId, VpsId};
 
@@ -12,7 +12,7 @@ use crate::service::{Service, engine};
 use crate::stores::{VolumeStore, manifests};
 
 impl Service {
-    pub(super) fn inherit(&self, wanted: &Inheritance, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn inherit(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<(), Problem> {
         match self.clear_image(wanted, context) {
             Ok(false) if wanted.keep_as.is_some() => Err(missing("the image has no volume")),
             // That code tells the host that there was nothing to keep.
@@ -22,7 +22,7 @@ impl Service {
     }
 
     /// Returns whether the image has the wanted snapshot.
-    fn clear_image(&self, wanted: &Inheritance, context: &CallContext) -> Result<bool, Problem> {
+    fn clear_image(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
         // The server's own locks stay free, so that a stalled Ceph holds up none of its copies.
         let (vps, pool) = (wanted.fence.vps, self.pools.shared(&wanted.pool)?);
         let other_id = VpsId::new(vps.get().map(|byte| !byte));

@@ -5,7 +5,7 @@ pub(super) mod certificates;
 pub(super) mod deletion;
 pub(super) mod dialling;
 pub(super) mod guests;
-mod heirs;
+mod orphans;
 mod images;
 pub(super) mod lifecycle;
 pub(super) mod options;

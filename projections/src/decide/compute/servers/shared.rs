@@ -133,7 +133,7 @@ impl Compute {
 
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
     pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
-        let holder = self.inheritance(leftover.vps, &leftover.place).map(|own| &own.place);
+        let holder = self.image_to_inherit(leftover.vps, &leftover.place).map(|own| &own.place);
         let moved = holder.or(self.vps(leftover.vps).map(|vps| &vps.place)).filter(|now| {
             matches!(leftover.remains, LeftoverKind::Snapshot(id)
                 if self.is_same_shared_pool(&leftover.place, now) && self.point(leftover.vps, id, &leftover.place).is_none())
@@ -157,7 +157,7 @@ impl Rules<'_> {
     /// stay there.
     pub(in crate::decide::compute) fn require_free_image(&self, vps: &Vps, to: &PoolRef) -> Result<(), Refused> {
         let compute = self.compute;
-        if let Some(image) = compute.inheritance(vps.id, to) {
+        if let Some(image) = compute.image_to_inherit(vps.id, to) {
             let (host, name) = (self.host_name(image.place.host), &vps.profile.name);
             let detail =
                 format!("host {host} is removing earlier data of {name} from that pool; try again later");

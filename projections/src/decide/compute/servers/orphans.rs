@@ -11,7 +11,7 @@ use crate::decide::compute::state::Compute;
 
 impl Compute {
     /// The image of a server in this shared pool that some host has yet to inherit.
-    pub fn inheritance(&self, vps: VpsId, pool: &PoolRef) -> Option<&Leftover> {
+    pub fn image_to_inherit(&self, vps: VpsId, pool: &PoolRef) -> Option<&Leftover> {
         self.is_shared(pool).then_some(())?;
         self.leftovers.keys().find(|own| {
             own.vps == vps
@@ -21,9 +21,9 @@ impl Compute {
     }
 
     /// Who would get a server's image from this place; `None`: no other host has that pool.
-    fn heir(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
+    fn next_holder(&self, vps: VpsId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
-            self.inheritance(vps, place).is_some_and(|own| own.place == *other)
+            self.image_to_inherit(vps, place).is_some_and(|own| own.place == *other)
                 || self.snapshots_at(vps, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
@@ -73,11 +73,11 @@ impl Compute {
             || self.snapshots_at(vps, place).next().is_some();
         let is_used = self.vps(vps).is_some_and(|own| self.is_same_shared_pool(&own.place, place));
         if has_data && !is_used {
-            let Some(heir) = self.heir(vps, place) else { return };
-            self.move_snapshots(vps, place, &heir);
-            let (point, job) = self.take_volumes(vps, place, &heir).unzip();
+            let Some(next_holder) = self.next_holder(vps, place) else { return };
+            self.move_snapshots(vps, place, &next_holder);
+            let (point, job) = self.take_volumes(vps, place, &next_holder).unzip();
             let epoch = self.vps(vps).map_or(Epoch::new(u64::MAX), |own| own.epoch);
-            let image = Leftover { place: heir, vps, remains: LeftoverKind::Image(epoch, point) };
+            let image = Leftover { place: next_holder, vps, remains: LeftoverKind::Image(epoch, point) };
             self.leftovers.insert(image, job.flatten());
         }
         self.forget_image(vps, place);
@@ -105,10 +105,10 @@ impl Compute {
         &mut self,
         vps: VpsId,
         place: &PoolRef,
-        heir: &PoolRef,
+        next_holder: &PoolRef,
     ) -> Option<(RecoveryPointId, Option<JobId>)> {
         let is_passed_on =
-            |own: &Leftover| own.place == *heir && matches!(own.remains, LeftoverKind::Image(..));
+            |own: &Leftover| own.place == *next_holder && matches!(own.remains, LeftoverKind::Image(..));
         let taken = self
             .leftovers
             .extract_if(.., |own, _| own.vps == vps && (own.place == *place || is_passed_on(own)));
