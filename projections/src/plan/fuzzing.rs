@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 use super::manifests::found_copy;
 use super::site_request::SiteRequest;
 use crate::decide::{
-    Caller, Command, CommandBody, ComputeCommand, Decision, Model, NewImport, NewInvitation, Newcomer,
+    Caller, Command, CommandBody, ComputeCommand, Decision, Model, NewImport, NewInvitation, IncomingServer,
     NicRequest, RemoteCommand, RemoteReport, Report, SYSTEM, SourceChange, decide,
 };
 
@@ -113,7 +113,7 @@ fn count_guarded(model: &Model) -> usize {
 pub fn manifest(bytes: &[u8]) -> usize {
     let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else { return 0 };
     let card = (!manifest.cards.is_empty()).then(NicRequest::default);
-    let new = Newcomer { spec: manifest.spec(), name: None, partition: None, card, is_on: true };
+    let new = IncomingServer { spec: manifest.spec(), name: None, partition: None, card, is_on: true };
     let import = NewImport { new, host: None, pool: None, original: Some(manifest.id), with_trunks: false };
     let mut model = CLUSTER.clone();
     submit(

@@ -25,7 +25,7 @@ mod lapses;
 mod live;
 mod moves;
 mod neighbours;
-mod newcomers;
+mod incoming;
 mod newer;
 mod outages;
 mod phones_back;

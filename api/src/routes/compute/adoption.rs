@@ -10,7 +10,7 @@ use log_format::event::{
 };
 use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, Newcomer, NicRequest, Refused,
+    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, IncomingServer, NicRequest, Refused,
     RemoteCommand, SYSTEM, Trusted,
 };
 use projections::plan::manifests::Manifests;
@@ -264,7 +264,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     if is_new_server {
         let card =
             card_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
-        let new = Newcomer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
+        let new = IncomingServer { spec: spec.clone(), name: None, partition: None, card, is_on: start };
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),

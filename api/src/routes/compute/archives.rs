@@ -15,7 +15,7 @@ use http::StatusCode;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
 use log_format::ids::JobId;
 use projections::decide::{
-    CommandBody, ComputeCommand, NewImport, Newcomer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
+    CommandBody, ComputeCommand, NewImport, IncomingServer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
     dropped_settings, plain_name,
 };
 use projections::plan::manifests::Manifests;
@@ -157,7 +157,7 @@ async fn try_import(mut call: Call) -> Result<Response, ApiError> {
     let query: ImportQuery = call.query()?;
     let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
-    let new = newcomer(&query, None, card_for(true, wanted, query.isolated)?)?;
+    let new = incoming_server(&query, None, card_for(true, wanted, query.isolated)?)?;
     let import = NewImport { new, host, pool: query.pool, original: None, with_trunks: query.with_trunks };
     let command = ComputeCommand::Remote(RemoteCommand::TryImport(Box::new(import)));
     call.hide_body()?;
@@ -172,7 +172,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
     let place = call.stream_place()?;
     let (manifest, first_bytes) = read_head(parts).await?;
     let card = card_for(manifest.as_ref().is_none_or(|own| !own.cards.is_empty()), wanted, query.isolated)?;
-    let new = newcomer(&query, manifest.as_ref(), card.clone())?;
+    let new = incoming_server(&query, manifest.as_ref(), card.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
     let (app, write, given) = (call.app.clone(), call.write()?, new.spec.clone());
@@ -210,11 +210,11 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
 
 /// The server of an export, or without a manifest that of a machine. The old machine may still
 /// serve, so its server stays off. Its files may name its address, so that is left open.
-fn newcomer(
+fn incoming_server(
     query: &ImportQuery,
     manifest: Option<&Manifest>,
     card: Option<NicRequest>,
-) -> Result<Newcomer, ApiError> {
+) -> Result<IncomingServer, ApiError> {
     let advice = "this is no export, so it needs a name for its server, as in --as pbx1";
     let mut spec = match (manifest, &query.name) {
         (Some(manifest), _) => manifest.spec(),
@@ -226,7 +226,7 @@ fn newcomer(
         spec.set(VpsOption::Check(parse_check(typed)?));
     }
     spec.memory_bytes = query.memory_bytes.unwrap_or(spec.memory_bytes);
-    Ok(Newcomer {
+    Ok(IncomingServer {
         spec,
         name: query.name.clone(),
         partition: query.partition.as_deref().map(plain_name),

@@ -35,7 +35,7 @@ pub use self::partition::{DescriptionChange, NetworkOffer, PartitionCommand, Usa
 pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
-    FoundRecoveryPoint, NewImport, NewInvitation, NewRestore, Newcomer, Pairing, RemoteCommand, RemoteReport,
+    FoundRecoveryPoint, NewImport, NewInvitation, NewRestore, IncomingServer, Pairing, RemoteCommand, RemoteReport,
     SourceChange, ReportedServer, Trusted,
 };
 pub use self::routing::{NewRouting, RoutingCommand};

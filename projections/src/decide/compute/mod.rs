@@ -26,7 +26,7 @@ pub use command::{
 };
 pub use command::{
     ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewVps,
-    Newcomer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
+    IncomingServer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
     SealedSetup, SourceChange, ReportedServer, VpsChange,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;

@@ -276,7 +276,7 @@ fn foreign_spec() -> VpsSpec {
 /// The variants inside [`ComputeCommand::Remote`], in their order.
 fn remote_commands() -> Vec<RemoteCommand> {
     let (spec, site) = (foreign_spec(), || text("offsite"));
-    let new = Box::new(Newcomer {
+    let new = Box::new(IncomingServer {
         spec: spec.clone(),
         name: Some(text("a")),
         partition: None,

@@ -120,7 +120,7 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
         let (spec, card) = (manifest.spec(), Some(NicRequest::default()));
-        let new = Newcomer { spec, name: Some("new".to_owned()), partition: None, card, is_on: true };
+        let new = IncomingServer { spec, name: Some("new".to_owned()), partition: None, card, is_on: true };
         let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
         let command = if is_vouched {
             RemoteCommand::KeepSettings(Trusted::Import(import))

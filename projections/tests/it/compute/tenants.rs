@@ -30,7 +30,7 @@ fn loose_spec(cluster: &Cluster) -> VpsSpec {
 }
 
 fn import_of(spec: &VpsSpec, name: &str, original: VpsId) -> Box<NewImport> {
-    let new = Newcomer {
+    let new = IncomingServer {
         spec: spec.clone(),
         name: Some(name.to_owned()),
         partition: None,

@@ -7,7 +7,7 @@ fn trunks_of_import(original: impl Fn(&Cluster) -> Option<VpsId>, with_trunks: b
     let mut cluster = Cluster::new();
     let spec = cluster.vps("pbx").profile.clone();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = Newcomer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
+    let new = IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true };
     let import = NewImport { new, host: None, pool: None, original: original(&cluster), with_trunks };
     cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import))));
     cluster.vps("pbx").profile.trunks()

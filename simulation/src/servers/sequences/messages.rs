@@ -7,7 +7,7 @@ use engine_protocol::RunConfig;
 use log_format::event::{BackupExclusion, Country, HomeCountry, RecoveryPoint, Trunks, VpsOption};
 use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{
-    Compute, ComputeCommand, NewClone, NewImport, NewRestore, Newcomer, NicRequest, RemoteCommand,
+    Compute, ComputeCommand, NewClone, NewImport, NewRestore, IncomingServer, NicRequest, RemoteCommand,
     RemoteReport, Trusted, VpsChange,
 };
 
@@ -121,7 +121,7 @@ pub(super) fn restore(
     }
 }
 
-pub(super) fn import(new: Newcomer, original: VpsId, with_trunks: bool) -> ComputeCommand {
+pub(super) fn import(new: IncomingServer, original: VpsId, with_trunks: bool) -> ComputeCommand {
     let import = NewImport { new, host: None, pool: None, original: Some(original), with_trunks };
     ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
 }

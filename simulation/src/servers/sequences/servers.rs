@@ -8,7 +8,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, VpsId};
 use projections::decide::{
-    BatchCommand, ComputeCommand, IdleWork, NewImage, NewVps, Newcomer, NicRequest, PartitionCommand, SYSTEM,
+    BatchCommand, ComputeCommand, IdleWork, NewImage, NewVps, IncomingServer, NicRequest, PartitionCommand, SYSTEM,
     VpsChange,
 };
 use projections::plan::manifests::Manifests;
@@ -153,7 +153,7 @@ impl World {
         let (name, with_trunks, spec) = (self.free_name(side, choice)?, choice.chance(100), manifest.spec());
         let card = Some(NicRequest::default());
         let new =
-            Newcomer { spec: spec.clone(), name: Some(name.clone()), partition: None, card, is_on: true };
+            IncomingServer { spec: spec.clone(), name: Some(name.clone()), partition: None, card, is_on: true };
         let line =
             format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
         let server = self.add(side, (&name, &line), messages::import(new, manifest.id, with_trunks))?;

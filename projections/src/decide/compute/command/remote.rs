@@ -14,7 +14,7 @@ use super::{NicRequest, Retired};
 
 /// A server that comes from outside the cluster, with what its new owner chooses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Newcomer {
+pub struct IncomingServer {
     /// The settings that it brings, unchecked.
     pub spec: VpsSpec,
     /// Its name; `None`: the one that it brings.
@@ -31,7 +31,7 @@ pub struct Newcomer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewImport {
     /// Its settings.
-    pub new: Newcomer,
+    pub new: IncomingServer,
     /// Its host; `None`: the cluster chooses one.
     pub host: Option<HostId>,
     /// Its pool; `None`: the cluster chooses one.
@@ -65,7 +65,7 @@ pub enum Trusted {
     /// As [`RemoteCommand::RestoreInto`].
     Restore(NewRestore),
     /// As [`RemoteCommand::AdoptServer`].
-    Adopt(PoolRef, VpsId, Epoch, Box<Newcomer>),
+    Adopt(PoolRef, VpsId, Epoch, Box<IncomingServer>),
 }
 
 /// What a source tells its site of one server. It is also a part of their protocol, in JSON.
@@ -152,7 +152,7 @@ pub enum RemoteCommand {
     /// Make the pool at this path one of the cluster, under this name.
     AdoptPool(PoolRef, String),
     /// Make a volume in a pool a server, with this id and epoch.
-    AdoptServer(PoolRef, VpsId, Epoch, Box<Newcomer>),
+    AdoptServer(PoolRef, VpsId, Epoch, Box<IncomingServer>),
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
     AdoptPoints(PoolRef, Vec<FoundRecoveryPoint>),
     /// Add a dataset whose backups are in a repository.

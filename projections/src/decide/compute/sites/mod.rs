@@ -3,7 +3,7 @@
 
 mod failback;
 pub(super) mod guards;
-mod newcomers;
+mod incoming;
 pub(super) mod pairing;
 pub(super) mod points;
 mod states;

@@ -15,7 +15,7 @@ use log_format::event::{
 use log_format::ids::{JobId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 
-use super::newcomers::MAX_FOUND_POINTS;
+use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::Refused;
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;

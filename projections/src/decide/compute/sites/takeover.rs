@@ -10,7 +10,7 @@ use log_format::event::{
 };
 use log_format::ids::{JobId, RecoveryPointId, RunId, VpsId};
 
-use super::newcomers::MAX_FOUND_POINTS;
+use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};

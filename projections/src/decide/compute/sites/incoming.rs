@@ -7,7 +7,7 @@ use log_format::event::{
 };
 use log_format::ids::{Epoch, VpsId};
 
-use crate::decide::compute::command::{FoundRecoveryPoint, NewImport, Newcomer, NicRequest};
+use crate::decide::compute::command::{FoundRecoveryPoint, NewImport, IncomingServer, NicRequest};
 use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -131,8 +131,8 @@ impl Rules<'_> {
     }
 
     /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
-    fn spec_of(&self, new: Newcomer, original: Option<VpsId>) -> Result<VpsSpec, Refused> {
-        let Newcomer { spec: given, name, partition, card, is_on: _ } = new;
+    fn spec_of(&self, new: IncomingServer, original: Option<VpsId>) -> Result<VpsSpec, Refused> {
+        let IncomingServer { spec: given, name, partition, card, is_on: _ } = new;
         let granted = self.granted_to_original(original);
         let partition = partition.unwrap_or_else(|| self.partition_for(&given.partition, granted).to_owned());
         self.check_partition(&partition)?;
@@ -224,7 +224,7 @@ impl Rules<'_> {
         place: PoolRef,
         id: VpsId,
         epoch: Epoch,
-        new: Newcomer,
+        new: IncomingServer,
     ) -> Decided {
         self.require_adopted_pool(&place)?;
         self.rights.require(Privilege::VpsEdit)?;

@@ -5,15 +5,15 @@ use super::*;
 const STRANGER: VpsId = VpsId::new([9; 16]);
 
 /// The settings of `pbx` as another cluster's server, in a network of another name.
-fn newcomer(cluster: &Cluster, address: &str) -> Newcomer {
+fn incoming_server(cluster: &Cluster, address: &str) -> IncomingServer {
     let mut spec = VpsSpec { name: "theirs".to_owned(), ..cluster.vps("pbx").profile.clone() };
     spec.nics[0].mac = mac(7);
     spec.nics[0].addresses =
         vec![NicAddress { network: "voice".to_owned(), address: address.parse().unwrap() }];
-    Newcomer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true }
+    IncomingServer { spec, name: None, partition: None, card: Some(NicRequest::default()), is_on: true }
 }
 
-fn import(new: Newcomer) -> ComputeCommand {
+fn import(new: IncomingServer) -> ComputeCommand {
     let import = NewImport { new, host: None, pool: None, original: None, with_trunks: false };
     ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
 }
@@ -21,7 +21,7 @@ fn import(new: Newcomer) -> ComputeCommand {
 #[test]
 fn an_imported_server_keeps_its_address_and_mac_address_if_they_are_free() {
     let mut cluster = Cluster::new();
-    let new = newcomer(&cluster, "10.1.0.77");
+    let new = incoming_server(&cluster, "10.1.0.77");
     cluster.complete(import(new.clone()));
     let first = cluster.nic("theirs");
     assert_eq!(
@@ -29,7 +29,7 @@ fn an_imported_server_keeps_its_address_and_mac_address_if_they_are_free() {
         (mac(7), "lan", "10.1.0.77".to_owned())
     );
     cluster.refuse(import(new.clone()), "already_exists", "theirs");
-    cluster.complete(import(Newcomer { name: Some("twin".to_owned()), ..new }));
+    cluster.complete(import(IncomingServer { name: Some("twin".to_owned()), ..new }));
     let second = cluster.nic("twin");
     assert!(second.mac != first.mac && second.addresses != first.addresses);
 }
@@ -37,9 +37,9 @@ fn an_imported_server_keeps_its_address_and_mac_address_if_they_are_free() {
 #[test]
 fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
     let mut cluster = Cluster::new();
-    let new = newcomer(&cluster, "192.0.2.7");
+    let new = incoming_server(&cluster, "192.0.2.7");
     cluster.refuse(import(new.clone()), "network_missing", "192.0.2.7 in the network voice");
-    let isolated = Newcomer { card: None, ..new };
+    let isolated = IncomingServer { card: None, ..new };
     let changes: [fn(&mut VpsSpec); 3] = [
         |spec| spec.name = "../etc".to_owned(),
         |spec| spec.memory_bytes = 1,
@@ -57,7 +57,7 @@ fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
 #[test]
 fn an_import_whose_upload_fails_leaves_no_server() {
     let mut cluster = Cluster::new();
-    cluster.grant(import(newcomer(&cluster, "10.1.0.77")));
+    cluster.grant(import(incoming_server(&cluster, "10.1.0.77")));
     cluster.work_until(Some(Step::Receive));
     cluster.answer(trouble(ProblemCode::Invalid));
     assert_eq!(cluster.why_failed(), "it broke");
@@ -67,7 +67,7 @@ fn an_import_whose_upload_fails_leaves_no_server() {
 #[test]
 fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_backups() {
     let mut cluster = Cluster::new();
-    let new = newcomer(&cluster, "10.1.0.77");
+    let new = incoming_server(&cluster, "10.1.0.77");
     let adopt = RemoteCommand::AdoptServer(main_pool(TWO), STRANGER, Epoch::new(5), Box::new(new.clone()));
     cluster.ask_remote(adopt.clone()).unwrap();
     assert_eq!((cluster.vps("theirs").id, cluster.vps("theirs").epoch), (STRANGER, Epoch::new(5)));
