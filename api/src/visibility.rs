@@ -75,7 +75,7 @@ impl Viewer<'_> {
             }
             Topic::PartitionAttack { ref partition, .. }
             | Topic::PartitionSummary { ref partition, .. }
-            | Topic::ForgottenLines { ref partition, .. }
+            | Topic::StaleDevices { ref partition, .. }
             | Topic::PartitionAlerts { ref partition } => self.sees_partition(partition, message.queued_at),
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
@@ -204,7 +204,7 @@ impl Viewer<'_> {
                         topic,
                         Topic::PartitionAttack { .. }
                             | Topic::PartitionSummary { .. }
-                            | Topic::ForgottenLines { .. }
+                            | Topic::StaleDevices { .. }
                             | Topic::PartitionAlerts { .. }
                     )
             }),

@@ -124,7 +124,8 @@ pub enum Topic {
     },
     /// Accounts that keep failing at the systems of a partition. This variant needs log format
     /// level 16.
-    ForgottenLines {
+    #[serde(rename = "ForgottenLines")]
+    StaleDevices {
         /// The customer's partition, or `system` for the systems without one.
         partition: String,
         /// The mail names the accounts whose first note of a day came at this time or later.
@@ -181,7 +182,7 @@ impl Topic {
             Self::Incident { .. }
             | Self::FirewallFailing { .. }
             | Self::Abuse { .. }
-            | Self::ForgottenLines { .. } => "incident",
+            | Self::StaleDevices { .. } => "incident",
         }
     }
 }

@@ -9,7 +9,7 @@ mod alerts;
 mod attack;
 mod examples;
 mod layout;
-mod lines;
+mod stale_devices;
 mod outages;
 mod replication;
 mod summary;
@@ -104,7 +104,7 @@ impl<'a> Writer<'a> {
             }
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
             Topic::PartitionAlerts { partition } => self.alerts_for_customer(cause(&0)?.1, partition, at),
-            Topic::ForgottenLines { partition, since } => self.forgotten_lines(partition, *since, at),
+            Topic::StaleDevices { partition, since } => self.stale_devices(partition, *since, at),
             Topic::FirewallFailing { .. } => None,
         }
     }

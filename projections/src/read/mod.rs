@@ -48,7 +48,7 @@ pub use protection::denylist::{
 };
 pub use protection::endpoints::{EndpointQuery, EndpointSort};
 pub use protection::explain::{Explanation, LocalFacts, MAX_SHOWN, PanicOpened};
-pub use protection::forgotten::ForgottenLine;
+pub use protection::stale_devices::StaleDevice;
 pub use protection::history::{AttackHistory, MAX_ATTACK_COUNTS};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};

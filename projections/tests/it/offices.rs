@@ -258,7 +258,7 @@ impl World {
     /// Lets time pass, queues what is due, and returns the texts of all mails so far.
     fn mails_after(&mut self, seconds: u64) -> Vec<String> {
         self.pass(seconds);
-        for topic in self.views.forgotten_lines_due(self.now) {
+        for topic in self.views.stale_devices_due(self.now) {
             let queued = MessagesQueued { topics: vec![topic], to: Addressees::Webhook };
             assert_eq!(self.submit(CommandBody::mail(queued.clone())).unwrap().len(), 1);
             assert_eq!(self.submit(CommandBody::mail(queued)).unwrap().len(), 0);
@@ -292,7 +292,7 @@ fn forgotten_lines_are_mailed_together_and_each_once_a_day() {
     }
     let named = Vec::from_iter(world.mails_after(0).iter().map(names));
     assert_eq!(named, [[true, true, false], [false, false, true], [true, false, false]]);
-    assert_eq!(world.views.forgotten_lines("system", world.now).len(), 1);
+    assert_eq!(world.views.stale_devices("system", world.now).len(), 1);
 }
 
 #[test]

@@ -82,7 +82,7 @@ pub(crate) fn partition_block(
     }
 }
 
-pub(crate) fn forgotten_line(line: read::ForgottenLine<'_>) -> ForgottenLine {
+pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
     ForgottenLine {
         account: crate::dto::shown(line.account),
         source: line.source.to_string(),

@@ -113,7 +113,7 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         paginate(
             (&call.pages, ComputeView::new(views, now)),
-            (views.forgotten_lines(&partition, now), page),
+            (views.stale_devices(&partition, now), page),
             |line| (line.account.as_bytes().to_vec(), line.source, line.system),
         )
         .map(forgotten_line)

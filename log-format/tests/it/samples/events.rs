@@ -102,7 +102,7 @@ fn about_phones() -> [(String, Event); 7] {
         ("-network", spared(v6(9), v6(18))),
         ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
         ("-partition-alerts", queued(Topic::PartitionAlerts { partition: "city-bank".to_owned() })),
-        ("-lines", queued(Topic::ForgottenLines { partition: "city-bank".to_owned(), since: at(5) })),
+        ("-lines", queued(Topic::StaleDevices { partition: "city-bank".to_owned(), since: at(5) })),
     ]
     .map(|(case, event)| (case.to_owned(), event))
 }

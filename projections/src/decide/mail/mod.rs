@@ -6,7 +6,7 @@ mod alerts;
 mod calendar;
 mod causes;
 mod customers;
-mod lines;
+mod stale_devices;
 mod outbox;
 mod rate_limits;
 mod rules;

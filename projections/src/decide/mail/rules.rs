@@ -199,7 +199,7 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
             (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
         }
         Topic::PartitionSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
-        Topic::ForgottenLines { .. } => mail.addressees_of_lines(&model.accounts, &topic, now),
+        Topic::StaleDevices { .. } => mail.addressees_of_stale_devices(&model.accounts, &topic, now),
         Topic::Attack { .. }
         | Topic::PartitionAttack { .. }
         | Topic::TokenCreated { .. }

@@ -64,7 +64,8 @@ pub struct Mail {
     warned: BTreeMap<ApiTokenId, (u8, Timestamp)>,
     /// For each host, the last failure of its firewall that was queued for the webhook.
     pub(super) failing: BTreeMap<HostId, LogIndex>,
-    pub(super) lines: super::lines::LineMails,
+    #[serde(rename = "lines")]
+    pub(super) stale_device_mails: super::stale_devices::StaleDeviceMails,
     pub(super) customer_mails: CustomerMails,
     pub(super) subscriptions: super::customers::Subscriptions,
 }
@@ -273,7 +274,7 @@ impl Mail {
             Topic::PartitionAttack { .. } | Topic::PartitionSummary { .. } => {
                 self.subscriptions.record(topic, at)
             }
-            Topic::ForgottenLines { ref partition, .. } => self.lines.record(partition, at),
+            Topic::StaleDevices { ref partition, .. } => self.stale_device_mails.record(partition, at),
             Topic::Summary { day } => self.last_summary = day,
             Topic::TokenEnds { token, until, days, .. } => {
                 self.warned.retain(|_, (_, until)| at < *until);

@@ -5,7 +5,7 @@ pub(super) mod circumstances;
 pub(super) mod denylist;
 pub(super) mod endpoints;
 pub(super) mod explain;
-pub(super) mod forgotten;
+pub(super) mod stale_devices;
 pub(super) mod history;
 pub(super) mod lists;
 mod newest;

@@ -42,7 +42,7 @@ impl BackgroundTask for MailTask {
                 [
                     views.mail.due(&views.accounts, now),
                     views.mail.partition_summaries_due(&views.accounts, now),
-                    views.forgotten_lines_due(now),
+                    views.stale_devices_due(now),
                 ]
                 .concat()
             };

@@ -18,7 +18,7 @@ const GATHERED_FOR: Duration = Duration::from_secs(60);
 
 /// An account that keeps failing at a telephone system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ForgottenLine<'a> {
+pub struct StaleDevice<'a> {
     /// The partition that has the system, or `system`.
     pub partition: &'a str,
     /// The account, as `user@host`.
@@ -35,41 +35,41 @@ pub struct ForgottenLine<'a> {
 
 impl ReadModels {
     /// The lines of the last day at a partition's systems, each with its last note, newest first.
-    pub fn forgotten_lines(&self, partition: &str, now: Timestamp) -> Vec<ForgottenLine<'_>> {
+    pub fn stale_devices(&self, partition: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
         let mut seen = BTreeSet::new();
         let newest = self
             .stale_notes(now.before(DAY), now)
             .filter(|row| seen.insert((row.noted.victim, row.noted.account.as_bytes(), row.noted.source)));
-        newest.filter_map(|row| self.line_of(row)).filter(|line| line.partition == partition).collect()
+        newest.filter_map(|row| self.device_of(row)).filter(|line| line.partition == partition).collect()
     }
 
     /// The mails about forgotten lines that are due.
-    pub fn forgotten_lines_due(&self, now: Timestamp) -> Vec<Topic> {
-        let since = |partition: &str| start_of_day(now).max(self.mail.lines_mailed_at(partition));
-        let lines = self.first_lines_of_day(start_of_day(now), now.before(GATHERED_FOR));
+    pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
+        let since = |partition: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(partition));
+        let lines = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
         let waiting = BTreeSet::from_iter(
             lines.filter(|line| since(line.partition) <= line.at).map(|line| line.partition),
         );
         let topics = waiting
             .into_iter()
-            .map(|name| Topic::ForgottenLines { partition: name.to_owned(), since: since(name) });
-        topics.filter(|topic| self.mail.addressees_of_lines(&self.accounts, topic, now).is_some()).collect()
+            .map(|name| Topic::StaleDevices { partition: name.to_owned(), since: since(name) });
+        topics.filter(|topic| self.mail.addressees_of_stale_devices(&self.accounts, topic, now).is_some()).collect()
     }
 
     /// The lines whose account was first noted between two times, on the day of the first one. So
     /// no account is in two mails of one day of UTC.
-    pub(crate) fn first_lines_of_day(
+    pub(crate) fn first_devices_of_day(
         &self,
         since: Timestamp,
         until: Timestamp,
-    ) -> impl Iterator<Item = ForgottenLine<'_>> {
+    ) -> impl Iterator<Item = StaleDevice<'_>> {
         let day = start_of_day(since);
         // The notes come newest first, so each account's first one stays.
         let mut first = BTreeMap::new();
         for row in self.stale_notes(day, until).filter(|row| row.at < day.after(DAY)) {
             first.insert((row.noted.victim, row.noted.account.as_bytes()), row);
         }
-        first.into_values().filter(move |row| since <= row.at).filter_map(|row| self.line_of(row))
+        first.into_values().filter(move |row| since <= row.at).filter_map(|row| self.device_of(row))
     }
 
     fn stale_notes(&self, since: Timestamp, until: Timestamp) -> impl Iterator<Item = &NoteRow> {
@@ -78,12 +78,12 @@ impl ReadModels {
     }
 
     /// `None` if the note is older than the system's present owner.
-    fn line_of<'a>(&'a self, row: &'a NoteRow) -> Option<ForgottenLine<'a>> {
+    fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
         let (noted, at) = (&row.noted, row.at);
         let (partition, since) = self.owners().since_when(noted.victim).unwrap_or((SYSTEM, Timestamp::ZERO));
         let (account, user_agent) = (&noted.account, &noted.user_agent);
         let (source, system) = (noted.source, noted.victim);
-        (since <= at).then_some(ForgottenLine { partition, account, source, system, user_agent, at })
+        (since <= at).then_some(StaleDevice { partition, account, source, system, user_agent, at })
     }
 }
 

@@ -4,7 +4,7 @@ use log_format::time::Timestamp;
 
 use super::{RenderedMail, Writer, visible};
 use crate::decide::SYSTEM;
-use crate::read::{ForgottenLine, counted};
+use crate::read::{StaleDevice, counted};
 
 /// The most lines that one mail names.
 const MAX_NAMED: usize = 100;
@@ -12,17 +12,17 @@ const MAX_NAMED: usize = 100;
 impl Writer<'_> {
     /// The mail about a partition's lines that were first noted between two times; `None` if their
     /// notes are gone.
-    pub(super) fn forgotten_lines(
+    pub(super) fn stale_devices(
         &self,
         partition: &str,
         since: Timestamp,
         at: Timestamp,
     ) -> Option<RenderedMail> {
-        let lines = Vec::from_iter(
-            self.views.first_lines_of_day(since, at).filter(|line| line.partition == partition),
+        let devices = Vec::from_iter(
+            self.views.first_devices_of_day(since, at).filter(|line| line.partition == partition),
         );
-        let first = lines.first()?;
-        let accounts = counted(lines.len() as u64, "account");
+        let first = devices.first()?;
+        let accounts = counted(devices.len() as u64, "account");
         let lead = format!("Phones or other devices keep trying {accounts} with a password that is refused.");
         let (customer, link) = match partition {
             SYSTEM => (String::new(), self.url(&format!("/ip/{}", first.source))),
@@ -32,11 +32,11 @@ impl Writer<'_> {
             .new_mail("Devices With Stale Credentials", at, lead)
             .with_subject_detail(&accounts)
             .fact("Customer", customer);
-        let mail = lines
+        let mail = devices
             .iter()
             .take(MAX_NAMED)
-            .fold(mail, |mail, line| mail.fact("Account", self.line_in_words(line)));
-        let left_out = lines.len().saturating_sub(MAX_NAMED);
+            .fold(mail, |mail, line| mail.fact("Account", self.stale_device_text(line)));
+        let left_out = devices.len().saturating_sub(MAX_NAMED);
         let mail =
             mail.fact("Not named here", if left_out == 0 { String::new() } else { left_out.to_string() });
         let advice = "Enter the account's current password in the device, or remove the account from it. Phones that \
@@ -44,8 +44,8 @@ impl Writer<'_> {
         Some(mail.note(advice).link("Open the console", link))
     }
 
-    fn line_in_words(&self, line: &ForgottenLine<'_>) -> String {
-        let ForgottenLine { partition, account, source, system, user_agent, .. } = *line;
+    fn stale_device_text(&self, line: &StaleDevice<'_>) -> String {
+        let StaleDevice { partition, account, source, system, user_agent, .. } = *line;
         // The provider's name for a system is not for its customer.
         let system = if partition == SYSTEM { self.system_label(system) } else { system.to_string() };
         let agent =

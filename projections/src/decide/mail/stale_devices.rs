@@ -18,9 +18,9 @@ const DAY: Duration = Duration::from_secs(86_400);
 
 /// For each partition, when its mails of the last day were queued.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(super) struct LineMails(BTreeMap<String, Vec<Timestamp>>);
+pub(super) struct StaleDeviceMails(BTreeMap<String, Vec<Timestamp>>);
 
-impl LineMails {
+impl StaleDeviceMails {
     pub(super) fn record(&mut self, partition: &str, at: Timestamp) {
         self.0.values_mut().for_each(|times| times.retain(|mailed| at.since(*mailed) < DAY));
         self.0.retain(|_, times| !times.is_empty());
@@ -34,21 +34,21 @@ impl LineMails {
 
 impl Mail {
     /// When the last mail about a partition's lines was queued.
-    pub(crate) fn lines_mailed_at(&self, partition: &str) -> Timestamp {
-        self.lines.of(partition).last().copied().unwrap_or_default()
+    pub(crate) fn stale_devices_mailed_at(&self, partition: &str) -> Timestamp {
+        self.stale_device_mails.of(partition).last().copied().unwrap_or_default()
     }
 
     /// Who gets a mail about forgotten lines: the partition's users who chose any mails, or else
     /// the administrators. `None` if it is not due.
-    pub(crate) fn addressees_of_lines(
+    pub(crate) fn addressees_of_stale_devices(
         &self,
         accounts: &Accounts,
         topic: &Topic,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let Topic::ForgottenLines { partition, since } = topic else { return None };
-        let last = self.lines_mailed_at(partition);
-        let today = self.lines.of(partition).iter().filter(|mailed| now.since(**mailed) < DAY).count();
+        let Topic::StaleDevices { partition, since } = topic else { return None };
+        let last = self.stale_devices_mailed_at(partition);
+        let today = self.stale_device_mails.of(partition).iter().filter(|mailed| now.since(**mailed) < DAY).count();
         let is_known = partition == SYSTEM || accounts.has_partition(partition);
         if !(self.is_notifying()
             && is_known
