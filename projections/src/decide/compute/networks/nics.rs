@@ -117,7 +117,7 @@ impl Rules<'_> {
         wanted: Option<IpAddr>,
     ) -> Result<NicAddress, Refused> {
         let taken = self.model.hosts.addresses().chain(spec.addresses().map(|own| own.address));
-        let taken = taken.chain(self.addresses_of_foreign_machines());
+        let taken = taken.chain(self.foreign_addresses());
         let address = match wanted {
             Some(address) => self.check_address(spec, network, address)?,
             None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
@@ -195,7 +195,7 @@ impl Rules<'_> {
             let address = self.check_address(spec, network, own.address).ok().filter(is_free);
             let has_card = spec.nics.iter().any(|own| own.mac == card.mac || self.is_on_bridge(own, network));
             // The original may be the machine that answers, with the same MAC address.
-            let is_mac_free = !has_card && !self.is_mac_of_foreign_machine(card.mac);
+            let is_mac_free = !has_card && !self.is_foreign_mac(card.mac);
             let mac = if is_mac_free { self.check_mac(card.mac, None).ok() } else { None };
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
         };

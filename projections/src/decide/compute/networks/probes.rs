@@ -72,7 +72,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn addresses_of_foreign_machines(&self) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn foreign_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.probed.iter().filter(|(_, holder)| holder.is_some()).map(|(address, _)| *address)
     }
 
@@ -80,7 +80,7 @@ impl Rules<'_> {
         self.probed.iter().filter(|(address, _)| *address == wanted).find_map(|(_, holder)| *holder)
     }
 
-    pub(super) fn is_mac_of_foreign_machine(&self, mac: Mac) -> bool {
+    pub(super) fn is_foreign_mac(&self, mac: Mac) -> bool {
         self.probed.iter().any(|(_, holder)| *holder == Some(mac))
     }
 
