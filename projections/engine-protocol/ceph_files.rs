@@ -11,7 +11,7 @@ const MAX_NAME_BYTES: usize = 64;
 const KEY_BYTES: std::ops::RangeInclusive<usize> = 40..=128;
 
 /// The member of a request that is wrong, and why. It never quotes a key.
-pub type CephFlaw = (&'static str, String);
+pub type CephConfigError = (&'static str, String);
 
 /// The pool and the key that these files give. A keyring with one client needs no `user`.
 pub fn read_ceph_files(
@@ -19,7 +19,7 @@ pub fn read_ceph_files(
     keyring: &str,
     pool: &str,
     user: Option<&str>,
-) -> Result<(CephPool, Password), CephFlaw> {
+) -> Result<(CephPool, Password), CephConfigError> {
     let mut keys = values("ceph_keyring", keyring, "key")?;
     let wanted = user.map(|name| format!("client.{}", name.strip_prefix("client.").unwrap_or(name)));
     keys.retain(|(name, _)| wanted.as_ref().map_or(name.starts_with("client."), |wanted| name == wanted));
@@ -48,7 +48,7 @@ pub fn read_ceph_files(
 }
 
 /// Refuses values that would be more than a value in a file or a command of Ceph.
-pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Password) -> Result<(), CephFlaw> {
+pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Password) -> Result<(), CephConfigError> {
     let has_only =
         |text: &str, more: &str| text.chars().all(|own| own.is_ascii_alphanumeric() || more.contains(own));
     for (member, text, more, most, form) in [
@@ -66,7 +66,7 @@ pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Passw
 }
 
 /// The values of an option, each after its section.
-fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String, String)>, CephFlaw> {
+fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String, String)>, CephConfigError> {
     if MAX_FILE_BYTES < text.len() {
         return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));
     }

@@ -42,7 +42,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
 pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, StoredCopy, StoredServer, ServerSource};
-pub use self::ceph_files::{CephFlaw, check_ceph_pool, read_ceph_files};
+pub use self::ceph_files::{CephConfigError, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::guard::{Guard, GuardedNetwork};
 pub use self::inbound::{Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORTS, with_usual_sip_ports};

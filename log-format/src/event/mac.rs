@@ -19,7 +19,7 @@ pub struct NoMac(Text);
 
 impl Mac {
     /// Why no network card may have this address; `None`: it may.
-    pub const fn flaw(self) -> Option<&'static str> {
+    pub const fn validation_error(self) -> Option<&'static str> {
         match self.0 {
             [0, 0, 0, 0, 0, 0] => Some("is all zeros"),
             [0xff, 0xff, 0xff, 0xff, 0xff, 0xff] => Some("is the broadcast address"),
@@ -78,8 +78,8 @@ mod tests {
     fn only_addresses_of_single_cards_have_no_flaw() {
         let flawed = ["00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff", "01:00:5e:00:00:01", "33:33:00:00:00:01"];
         for text in flawed.into_iter().chain(["00:00:5e:00:01:07"]) {
-            assert!(text.parse::<Mac>().unwrap().flaw().is_some(), "{text}");
+            assert!(text.parse::<Mac>().unwrap().validation_error().is_some(), "{text}");
         }
-        assert_eq!("00:16:3e:12:34:56".parse::<Mac>().unwrap().flaw(), None);
+        assert_eq!("00:16:3e:12:34:56".parse::<Mac>().unwrap().validation_error(), None);
     }
 }

@@ -21,7 +21,7 @@ pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
     let borrowed: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
     let own = own.iter().filter_map(|link| link.mac).filter(|mac| !borrowed.contains(mac));
     let mut macs = BTreeSet::new();
-    for mac in routers.chain(own).filter(|mac| mac.flaw().is_none()) {
+    for mac in routers.chain(own).filter(|mac| mac.validation_error().is_none()) {
         if macs.len() < Capacity::MAX_MACS {
             macs.insert(mac);
         }

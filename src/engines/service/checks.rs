@@ -265,7 +265,7 @@ fn check_card(card: &NicConfig) -> Result<(), Problem> {
 }
 
 fn check_mac(mac: Mac) -> Result<(), Problem> {
-    mac.flaw().map_or(Ok(()), |flaw| Err(invalid(format!("the MAC address '{mac}' {flaw}"))))
+    mac.validation_error().map_or(Ok(()), |flaw| Err(invalid(format!("the MAC address '{mac}' {flaw}"))))
 }
 
 fn check_grace_period(seconds: u32) -> Result<(), Problem> {

@@ -325,7 +325,7 @@ impl Rules<'_> {
 
     /// Refuses a MAC address that is invalid for a network card, or that another server has.
     pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, own: Option<VpsId>) -> Result<Mac, Refused> {
-        if let Some(flaw) = mac.flaw() {
+        if let Some(flaw) = mac.validation_error() {
             return Err(Refused::invalid(
                 "mac",
                 &mac.to_string(),

@@ -8,7 +8,7 @@ use log_format::event::{
 };
 
 use super::certificates::is_dns_name;
-use super::ports::flaw_of_ports;
+use super::ports::ports_error;
 use crate::decide::compute::networks::forwards::collides;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::values::{CYCLES, NO_CYCLE, check_name};
@@ -143,7 +143,7 @@ pub(in crate::decide::compute) fn check_option(
     option: &VpsOption,
     engine: EngineKind,
 ) -> Result<(), Refused> {
-    let flaw = flaw_of(option, engine).filter(|_| !option.is_default());
+    let flaw = option_error(option, engine).filter(|_| !option.is_default());
     flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_text(option), flaw)))
 }
 
@@ -230,7 +230,7 @@ fn value_text(option: &VpsOption) -> String {
     if let VpsOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
 }
 
-fn flaw_of_reachability(own: &Reachability) -> Option<&'static str> {
+fn reachability_error(own: &Reachability) -> Option<&'static str> {
     let all = own.outside().map_or(&[][..], |outside| &outside.forwards);
     let shares_port = |(at, one): (usize, &_)| all.iter().take(at).any(|other| collides(*one, *other, true));
     let is_sound = all.len() <= Reachability::MAX_FORWARDS
@@ -242,7 +242,7 @@ fn flaw_of_reachability(own: &Reachability) -> Option<&'static str> {
 }
 
 /// What is wrong with an option that does not have its default value, and a right form.
-fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
+fn option_error(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
     match (option, engine) {
         (VpsOption::Cpus(cpus), EngineKind::Lxc) => {
             (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
@@ -306,22 +306,22 @@ fn flaw_of(option: &VpsOption, engine: EngineKind) -> Option<&'static str> {
         (VpsOption::AlwaysCall(own), _) => (AlwaysCalled::MAX < own.0.len()).then_some("are more than 64"),
         (VpsOption::TrunkPrefixes(own), _) => (!TrunkPrefixes::are_sound(&own.0)).then_some(NO_PREFIXES),
         (VpsOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
-        (VpsOption::Reachability(own), _) => flaw_of_reachability(own),
-        (VpsOption::Ports(ports), _) => flaw_of_ports(ports),
+        (VpsOption::Reachability(own), _) => reachability_error(own),
+        (VpsOption::Ports(ports), _) => ports_error(ports),
         (VpsOption::Priority(priority), _) => {
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }
-        (VpsOption::AllowedAddresses(own), _) => flaw_of_all_allowed(&own.0),
+        (VpsOption::AllowedAddresses(own), _) => allowed_addresses_error(&own.0),
     }
 }
 
-fn flaw_of_all_allowed(addresses: &[AllowedAddress]) -> Option<&'static str> {
+fn allowed_addresses_error(addresses: &[AllowedAddress]) -> Option<&'static str> {
     let too_many = AllowedAddresses::MAX < addresses.len();
     let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");
-    flaw.or_else(|| addresses.iter().find_map(flaw_of_allowed))
+    flaw.or_else(|| addresses.iter().find_map(allowed_address_error))
 }
 
-fn flaw_of_allowed(address: &AllowedAddress) -> Option<&'static str> {
+fn allowed_address_error(address: &AllowedAddress) -> Option<&'static str> {
     match address {
         AllowedAddress::Range(range) => (range.trunc() != *range)
             .then_some("names a host with a prefix; write 192.0.2.50 or 192.0.2.0/24"),

@@ -110,7 +110,7 @@ impl PortsChange {
             return Err(Refused::invalid("from", &format!("{} sources", self.from.len()), TOO_MANY_SOURCES));
         }
         for source in &self.from {
-            if let Some(flaw) = flaw_of_source(*source) {
+            if let Some(flaw) = source_error(*source) {
                 return Err(Refused::invalid("from", &source.to_string(), flaw));
             }
         }
@@ -219,7 +219,7 @@ const fn is_range(range: PortRange) -> bool {
     0 < range.first && range.first <= range.last
 }
 
-fn flaw_of_source(source: OpenTo) -> Option<&'static str> {
+fn source_error(source: OpenTo) -> Option<&'static str> {
     match source {
         OpenTo::Network(range) if range.trunc() != range => {
             Some("names a host with a prefix; write 198.51.100.7 or 198.51.100.0/24")
@@ -241,11 +241,11 @@ fn excess(ports: &InboundPorts) -> Option<&'static str> {
 }
 
 /// What is wrong with rules that come whole, as in a manifest.
-pub(super) fn flaw_of_ports(ports: &InboundPorts) -> Option<&'static str> {
+pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_sound = |rule: &PortRule| {
         is_range(rule.ports)
             && rule.from == tidied(rule.from.clone())
-            && rule.from.iter().all(|source| flaw_of_source(*source).is_none())
+            && rule.from.iter().all(|source| source_error(*source).is_none())
     };
     let is_in_order =
         |one: &PortRule, next: &PortRule| (one.protocol, one.ports.last) < (next.protocol, next.ports.first);
