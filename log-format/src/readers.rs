@@ -13,7 +13,7 @@ use crate::codec::CodecError;
 use crate::envelope::Envelope;
 use crate::event::{ComputeEvent, Event, Kind, RecordCarried};
 
-pub use self::texts::{Place, Rewrite};
+pub use self::texts::{TextLocation, Rewrite};
 
 /// Stands for a text that the reader may not see.
 pub const HIDDEN: &str = "***";
@@ -62,7 +62,7 @@ impl Audience {
     }
 
     /// What this audience gets in place of a text; `None`: the text itself.
-    fn shown(self, place: Place, text: &[u8]) -> Option<String> {
+    fn shown(self, place: TextLocation, text: &[u8]) -> Option<String> {
         match place.mark() {
             _ if text.is_empty() => None,
             Some(Mark::For(least)) if least <= self => None,
@@ -213,9 +213,9 @@ mod tests {
 
     #[test]
     fn a_text_without_a_mark_is_hidden_from_every_reader() {
-        let new = Place { owner: "PartitionSuspended", variant: "", field: "new" };
+        let new = TextLocation { owner: "PartitionSuspended", variant: "", field: "new" };
         assert_eq!(Audience::Administrator.shown(new, b"text").as_deref(), Some(HIDDEN));
-        let marked = Place { field: "reason", ..new };
+        let marked = TextLocation { field: "reason", ..new };
         assert_eq!(Audience::Viewer.shown(marked, b"text"), None);
         assert_eq!(Audience::Customer.shown(marked, b"text").as_deref(), Some(HIDDEN));
     }

@@ -212,7 +212,7 @@ pub enum Ending {
 }
 
 /// What is at one place of a file.
-pub(crate) enum Place {
+pub(crate) enum Scanned {
     /// The expected batch.
     Batch { offset: u64, header: BatchHeader },
     /// Something else; the file has no further batches.
@@ -268,28 +268,28 @@ impl<F: DiskFile> FileScan<F> {
     }
 
     /// Reads the next batch, or returns how the file ends.
-    pub(crate) fn advance(&mut self) -> Result<Place, DiskError> {
+    pub(crate) fn advance(&mut self) -> Result<Scanned, DiskError> {
         if self.window.length() <= self.offset {
-            return Ok(Place::End(FileEnd::Clean));
+            return Ok(Scanned::End(FileEnd::Clean));
         }
         let examined = self.examine();
         #[cfg(bug = "read_error_is_end")]
         if examined.is_err() && crate::planted::is_on("read_error_is_end") {
-            return Ok(Place::End(FileEnd::Clean));
+            return Ok(Scanned::End(FileEnd::Clean));
         }
         let bad = match examined? {
             Ok(header) if header.flags != 0 => {
-                return Ok(Place::End(FileEnd::Newer { flags: header.flags }));
+                return Ok(Scanned::End(FileEnd::Newer { flags: header.flags }));
             }
             Ok(header) => {
                 let offset = self.offset;
                 self.offset = offset.saturating_add(header.padded_bytes());
                 self.due = BatchNumber::new(self.due.get().saturating_add(1));
-                return Ok(Place::Batch { offset, header });
+                return Ok(Scanned::Batch { offset, header });
             }
             Err(bad) => bad,
         };
-        self.judge(bad).map(Place::End)
+        self.judge(bad).map(Scanned::End)
     }
 
     /// The records of the batch that was just read.

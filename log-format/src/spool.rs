@@ -242,7 +242,7 @@ pub struct Spool<D: Disk> {
     /// Oldest first.
     segments: VecDeque<Segment<D::File>>,
     /// Where the next batch goes; `None`: into a new file.
-    place: Option<Place>,
+    place: Option<AppendPosition>,
     /// The next file's number.
     next_file: WalSequence,
     next_batch: BatchNumber,
@@ -267,7 +267,7 @@ enum TailKnowledge {
 
 /// A place after the last batch of the last file.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct AppendPosition {
     offset: u64,
 }
 
@@ -412,7 +412,7 @@ impl<D: Disk> Spool<D> {
         records.iter().for_each(|numbered| segment.count(numbered));
         self.last = segment.last;
         self.next_batch = BatchNumber::new(self.next_batch.get().saturating_add(1));
-        self.place = Some(Place { offset: offset.saturating_add(header.padded_bytes()) });
+        self.place = Some(AppendPosition { offset: offset.saturating_add(header.padded_bytes()) });
         Ok(())
     }
 

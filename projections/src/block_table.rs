@@ -90,8 +90,8 @@ impl<T> Block<T> {
         now < self.until
     }
 
-    fn held(&self, address: IpAddr) -> HeldBlock {
-        HeldBlock { network: self.network(address), sanction: self.sanction, until: self.until }
+    fn held(&self, address: IpAddr) -> LiveBlock {
+        LiveBlock { network: self.network(address), sanction: self.sanction, until: self.until }
     }
 
     /// The network that a block of this address covers.
@@ -208,7 +208,7 @@ impl<T> BlockTable<T> {
     }
 
     /// The strongest live block of the whole address or of a network around it.
-    pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<HeldBlock> {
+    pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<LiveBlock> {
         let own = self.strongest(address, now).map(|block| block.held(address));
         let around = self.around(address).filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
         let around = around.map(|(base, block)| block.held(base));
@@ -216,12 +216,12 @@ impl<T> BlockTable<T> {
     }
 
     /// The live blocks of its ports, also those that hold at one system.
-    pub(crate) fn held_ports(&self, address: IpAddr, asked: Option<u16>, now: Timestamp) -> HeldPorts {
+    pub(crate) fn blocked_ports(&self, address: IpAddr, asked: Option<u16>, now: Timestamp) -> BlockedPorts {
         let live = || self.blocks(address).iter().filter(|block| block.is_live(now));
         let blocks = || live().filter_map(|block| Some((block.scope.port()?, block)));
         let of_asked =
             blocks().filter(|(port, _)| Some(*port) == asked).map(|(_, block)| block.held(address));
-        HeldPorts {
+        BlockedPorts {
             asked: of_asked.max_by_key(|held| (held.sanction, held.until)),
             others: blocks()
                 .map(|(port, _)| port)
@@ -431,16 +431,16 @@ impl<T: Canonical> Canonical for BlockTable<T> {
 
 /// Blocks of an address's ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct HeldPorts {
+pub struct BlockedPorts {
     /// The strongest live block of the port in question.
-    pub asked: Option<HeldBlock>,
+    pub asked: Option<LiveBlock>,
     /// Number of other ports with live blocks.
     pub others: usize,
 }
 
 /// A live block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HeldBlock {
+pub struct LiveBlock {
     /// The blocked network.
     pub network: IpNet,
     /// Its sanction.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use api_types::cluster::{Device, Listener, Setup};
 use http::HeaderMap;
 use log_format::event::{Privilege, Text};
-use projections::decide::precedence::Held;
+use projections::decide::precedence::AddressRules;
 use projections::decide::{Verdict, precedence};
 use warp::reply::Response;
 
@@ -47,13 +47,13 @@ fn listener(SipListener { port, protocol, program }: SipListener) -> Listener {
 
 /// The address that a block would lock out; `None` for one of this machine, one that the rules
 /// never block, and a proxy's.
-fn caller(remote: IpAddr, held: &Held, headers: &HeaderMap, devices: &[DeviceView]) -> Option<IpAddr> {
+fn caller(remote: IpAddr, held: &AddressRules, headers: &HeaderMap, devices: &[DeviceView]) -> Option<IpAddr> {
     let is_local = devices.iter().any(|device| device.addresses.contains(&remote));
     (held.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
 }
 
 /// Whether an address stays open. A signed-in caller's is exempt only until the session ends.
-fn is_spared(held: &Held, spared: Option<&ExemptBecause>) -> bool {
+fn is_spared(held: &AddressRules, spared: Option<&ExemptBecause>) -> bool {
     let is_listed = matches!(precedence::verdict(held), Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
     is_listed || spared.is_some_and(|by| *by != ExemptBecause::SignIn)
 }
@@ -73,19 +73,19 @@ mod tests {
             is_watched: true,
             seen_on: Vec::new(),
         };
-        assert_eq!(caller(remote, &Held::default(), &headers, &[]), Some(remote));
-        assert_eq!(caller(remote, &Held::default(), &headers, &[device]), None);
+        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[]), Some(remote));
+        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[device]), None);
         headers.insert("x-forwarded-for", HeaderValue::from_static("192.0.2.1"));
-        assert_eq!(caller(remote, &Held::default(), &headers, &[]), None);
+        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[]), None);
     }
 
     #[test]
     fn a_session_alone_does_not_keep_an_address_open() {
-        let allowed = Held { allowed: Some(("203.0.113.0/24".parse().unwrap(), None)), ..Held::default() };
+        let allowed = AddressRules { allowed: Some(("203.0.113.0/24".parse().unwrap(), None)), ..AddressRules::default() };
         assert!(is_spared(&allowed, Some(&ExemptBecause::SignIn)));
-        assert!(is_spared(&Held::default(), Some(&ExemptBecause::Configuration)));
+        assert!(is_spared(&AddressRules::default(), Some(&ExemptBecause::Configuration)));
         assert!(
-            !is_spared(&Held::default(), Some(&ExemptBecause::SignIn)) && !is_spared(&Held::default(), None)
+            !is_spared(&AddressRules::default(), Some(&ExemptBecause::SignIn)) && !is_spared(&AddressRules::default(), None)
         );
     }
 }

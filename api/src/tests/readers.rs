@@ -9,7 +9,7 @@ use http_body_util::BodyExt;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind, QuotasSet, Topic};
 use log_format::ids::LogIndex;
-use log_format::readers::{Audience, Mark, Place, rewrite_entry};
+use log_format::readers::{Audience, Mark, TextLocation, rewrite_entry};
 use projections::audit::{Filter, Query};
 use projections::decide::Channel;
 use projections::mail_text::{RenderContext, Writer};
@@ -27,7 +27,7 @@ const CUSTOMERS: [&[u8]; 3] = [b"bank", b"city-bank", b"acme"];
 const REASON: &str = "PartitionSuspended.reason";
 
 /// The planted places by their names.
-struct Planted(BTreeMap<String, Place>);
+struct Planted(BTreeMap<String, TextLocation>);
 
 #[tokio::test]
 async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
@@ -110,13 +110,13 @@ impl Planted {
         Self(all)
     }
 
-    fn found_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = Place> + 'a {
+    fn found_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = TextLocation> + 'a {
         text.split(EDGE).filter_map(|name| self.0.get(name).copied())
     }
 
     /// The places whose markers are in the text although the audience may not read them.
     fn leaked(&self, audience: Audience, text: &str) -> BTreeSet<String> {
-        let may_read = |place: &Place| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
+        let may_read = |place: &TextLocation| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
         self.found_in(text).filter(|place| !may_read(place)).map(|place| place.to_string()).collect()
     }
 
@@ -145,7 +145,7 @@ fn samples() -> Vec<Event> {
 }
 
 /// The event with a marker in each text, and the places. A marker is the path of a quoted URL.
-fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<Place>) {
+fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocation>) {
     let places = RefCell::new(BTreeSet::new());
     rewrite_entry([&mut event].into_iter(), &|place, text| {
         places.borrow_mut().insert(place);

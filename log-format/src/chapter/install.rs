@@ -85,7 +85,7 @@ pub fn install<D: Disk>(
         match find(disk, &directory, part)?.filter(|_| !is_erased) {
             Some((file, place)) => {
                 sidecar.set(part, sum(&file)?);
-                staged.extend((place == Place::Staged).then_some(part));
+                staged.extend((place == FileSource::Staged).then_some(part));
                 *slot = Some(FrameReader::new(file, seal.chapter, (part, summary))?);
             }
             None if part.is_erasable() => sidecar.erase(part),
@@ -111,15 +111,15 @@ pub fn install<D: Disk>(
 
 /// Where a file comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum FileSource {
     Staged,
     Here,
 }
 
 /// Finds the downloaded file, or else the local one.
-fn find<D: Disk>(disk: &D, directory: &Path, part: Part) -> Result<Option<(D::File, Place)>, ChapterError> {
+fn find<D: Disk>(disk: &D, directory: &Path, part: Part) -> Result<Option<(D::File, FileSource)>, ChapterError> {
     let name = part.file_name();
-    for (path, place) in [(new_name(directory, name), Place::Staged), (directory.join(name), Place::Here)] {
+    for (path, place) in [(new_name(directory, name), FileSource::Staged), (directory.join(name), FileSource::Here)] {
         if is_there(disk, &path)? {
             return Ok(Some((disk.open(&path, Access::Read)?, place)));
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::{Audience, Mark, Place};
+use super::{Audience, Mark, TextLocation};
 
 /// What a customer reads in the events about his own servers, networks and people.
 const FOR_CUSTOMERS: &[&str] = &[
@@ -297,7 +297,7 @@ static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
     marks
 });
 
-impl Place {
+impl TextLocation {
     /// Who may read the text here; `None`: no reader.
     pub fn mark(self) -> Option<Mark> {
         let Self { owner, variant, field } = self;

@@ -10,7 +10,7 @@ use serde::ser::{
 
 /// The innermost named member that holds a text, also through options, lists and tuples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Place {
+pub struct TextLocation {
     /// The struct or the enum.
     pub owner: &'static str,
     /// The enum's variant; empty in a struct.
@@ -20,7 +20,7 @@ pub struct Place {
 }
 
 /// As the marks write it.
-impl Display for Place {
+impl Display for TextLocation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let names = [self.owner, self.variant, self.field].into_iter().filter(|name| !name.is_empty());
         f.write_str(&Vec::from_iter(names).join("."))
@@ -28,18 +28,18 @@ impl Display for Place {
 }
 
 /// Gives the text that takes the place of one; `None` keeps it.
-pub type Rewrite<'a> = &'a dyn Fn(Place, &[u8]) -> Option<String>;
+pub type Rewrite<'a> = &'a dyn Fn(TextLocation, &[u8]) -> Option<String>;
 
 /// A value, an encoder or a part of an encoder through which each text is rewritten.
 pub(crate) struct Rewriting<'a, T> {
     inner: T,
-    place: Place,
+    place: TextLocation,
     rewrite: Rewrite<'a>,
 }
 
 impl<'a, T> Rewriting<'a, T> {
     pub(crate) fn new(inner: T, rewrite: Rewrite<'a>) -> Self {
-        Self { inner, place: Place::default(), rewrite }
+        Self { inner, place: TextLocation::default(), rewrite }
     }
 
     fn around<U>(&self, inner: U) -> Rewriting<'a, U> {
@@ -47,7 +47,7 @@ impl<'a, T> Rewriting<'a, T> {
     }
 
     fn at(self, owner: &'static str, variant: &'static str) -> Self {
-        Self { place: Place { owner, variant, field: "" }, ..self }
+        Self { place: TextLocation { owner, variant, field: "" }, ..self }
     }
 
     /// Begins a value of several parts.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::segment::{self, Mark, Opened, Segment, SegmentEnd, SegmentScan, Step};
 use super::{
-    DIRECTORY, Place, REWRITTEN_SUFFIX, Spool, SpoolDamage, SpoolError, SpoolFound, SpoolOptions, SpoolSetup,
+    DIRECTORY, AppendPosition, REWRITTEN_SUFFIX, Spool, SpoolDamage, SpoolError, SpoolFound, SpoolOptions, SpoolSetup,
     TailKnowledge, UNKNOWN_LOSS,
 };
 use crate::disk::{Disk, DiskError, DiskFile, Operation};
@@ -117,10 +117,10 @@ impl<D: Disk> Spool<D> {
         self.next_batch = scan.due();
         let offset = scan.offset();
         match end {
-            SegmentEnd::Clean => self.place = Some(Place { offset }),
+            SegmentEnd::Clean => self.place = Some(AppendPosition { offset }),
             SegmentEnd::Torn => {
                 wal::zero_from(&*segment.file, offset).map_err(disk_error)?;
-                self.place = Some(Place { offset });
+                self.place = Some(AppendPosition { offset });
             }
             SegmentEnd::Newer { what } => return Err(SpoolError::Version { file: path.to_owned(), what }),
             SegmentEnd::Lost { detail, header } => {

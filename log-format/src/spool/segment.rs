@@ -8,7 +8,7 @@ use super::record::{self, Numbered};
 use super::{Priority, SPOOL_MAGIC, SpoolDamage, SpoolDropped, SpoolError};
 use crate::disk::{Access, Disk, DiskError, DiskFile, Operation};
 use crate::ids::{OriginSequence, WalSequence};
-use crate::recover::{Evidence, FileEnd, FileScan, Place};
+use crate::recover::{Evidence, FileEnd, FileScan, Scanned};
 use crate::wal::batch::BatchHeader;
 use crate::wal::file_header::{FileHeader, HeaderError};
 use crate::wal::names;
@@ -146,28 +146,28 @@ impl<F: DiskFile> SegmentScan<F> {
     fn try_step(&mut self) -> Result<Step, DiskError> {
         let lost = |detail: String, header| Step::End(SegmentEnd::Lost { detail, header });
         Ok(match self.scan.advance()? {
-            Place::Batch { offset, header } => {
+            Scanned::Batch { offset, header } => {
                 match record::decode(&header, self.scan.body(offset, &header)?) {
                     Some(records) => Step::Records(records),
                     None => Step::Damage { offset, detail: "its records make no sense".to_owned() },
                 }
             }
-            Place::End(FileEnd::Corrupt(Evidence::LaterBatch { batch, offset }, _)) => {
+            Scanned::End(FileEnd::Corrupt(Evidence::LaterBatch { batch, offset }, _)) => {
                 let damaged = self.scan.offset;
                 (self.scan.offset, self.scan.due) = (offset, batch);
                 let detail = Evidence::LaterBatch { batch, offset }.to_string();
                 Step::Damage { offset: damaged, detail }
             }
             // The sound header at this place does not state how many records follow.
-            Place::End(FileEnd::Corrupt(evidence @ Evidence::LaterHeader { .. }, _)) => {
+            Scanned::End(FileEnd::Corrupt(evidence @ Evidence::LaterHeader { .. }, _)) => {
                 lost(evidence.to_string(), None)
             }
-            Place::End(FileEnd::Clean) => Step::End(SegmentEnd::Clean),
-            Place::End(FileEnd::Torn(_)) => Step::End(SegmentEnd::Torn),
-            Place::End(FileEnd::Suspect(evidence, header) | FileEnd::Corrupt(evidence, header)) => {
+            Scanned::End(FileEnd::Clean) => Step::End(SegmentEnd::Clean),
+            Scanned::End(FileEnd::Torn(_)) => Step::End(SegmentEnd::Torn),
+            Scanned::End(FileEnd::Suspect(evidence, header) | FileEnd::Corrupt(evidence, header)) => {
                 lost(evidence.to_string(), header)
             }
-            Place::End(FileEnd::Newer { flags }) => {
+            Scanned::End(FileEnd::Newer { flags }) => {
                 Step::End(SegmentEnd::Newer { what: format!("batch flags {flags:#06x}") })
             }
         })

@@ -41,14 +41,14 @@ pub(crate) struct Index<F> {
     spans: Vec<Span>,
     /// The first index of each run of entries of one term.
     terms: BTreeMap<LogIndex, Term>,
-    files: BTreeMap<WalSequence, Held<F>>,
+    files: BTreeMap<WalSequence, IndexedFile<F>>,
     /// The first file of the log; earlier ones date from before a snapshot.
     start: WalSequence,
 }
 
 /// A file, and the state of the log in its header.
 #[derive(Debug)]
-struct Held<F> {
+struct IndexedFile<F> {
     file: Arc<F>,
     base: LogPosition,
     first_batch: BatchNumber,
@@ -67,7 +67,7 @@ impl<F> Index<F> {
     }
 
     pub(crate) fn add_file(&mut self, header: &FileHeader, file: Arc<F>) {
-        let held = Held { file, base: header.base, first_batch: header.first_batch };
+        let held = IndexedFile { file, base: header.base, first_batch: header.first_batch };
         self.files.insert(header.sequence, held);
     }
 

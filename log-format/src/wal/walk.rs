@@ -12,7 +12,7 @@ use super::types::{HardState, Stray, WalIdentity};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::entry::ConfState;
 use crate::ids::{BatchNumber, LogIndex, WalSequence};
-use crate::recover::{Damage, Ending, Evidence, FileEnd, FileScan, Place, RecoverError};
+use crate::recover::{Damage, Ending, Evidence, FileEnd, FileScan, Scanned, RecoverError};
 
 /// Maximum places with stray bytes that are kept; further ones are found at the next start.
 const MAX_STRAYS: usize = 1_024;
@@ -232,7 +232,7 @@ impl<F: DiskFile> Walk<F> {
         let mut scan = FileScan::new(Arc::clone(&self.tail.file), &self.tail.header)?;
         loop {
             match scan.advance()? {
-                Place::Batch { offset, header } => {
+                Scanned::Batch { offset, header } => {
                     let body = scan.body(offset, &header)?;
                     let contents = record::read_body(&header, body);
                     if !self.take(offset, &header, contents) {
@@ -246,7 +246,7 @@ impl<F: DiskFile> Walk<F> {
                     self.tail.next = scan.due;
                     self.tail.last_crc = header.header_crc;
                 }
-                Place::End(end) => return self.end(end),
+                Scanned::End(end) => return self.end(end),
             }
         }
     }

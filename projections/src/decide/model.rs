@@ -22,7 +22,7 @@ use super::protection::addresses::{Addresses, DeniedBy};
 use super::protection::denylist;
 use super::protection::endpoints::Endpoints;
 use super::protection::feeds::Feeds;
-use super::protection::precedence::{self, Border, Held};
+use super::protection::precedence::{self, Border, AddressRules};
 use super::protection::settings::Settings;
 use super::protection::auth_failures::AuthFailures;
 use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, KnownSources, Times};
@@ -245,23 +245,23 @@ impl Model {
     }
 
     /// All rules about an address, and about one of its ports if `port` is set.
-    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Held {
+    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let owner = self.hosts.owner(address).map(NeverBlocked::Host);
         #[cfg(bug = "untouchable_blocked")]
         let owner = owner.filter(|_| !log_format::planted::is_on("untouchable_blocked"));
         let never = special(address).or(owner);
         if never.is_some() {
-            return Held { never, ..Held::default() };
+            return AddressRules { never, ..AddressRules::default() };
         }
         let allowed = self.addresses.allowance(address, now);
         #[cfg(bug = "allowance_ignored")]
         let allowed = allowed.filter(|_| !log_format::planted::is_on("allowance_ignored"));
-        Held {
+        AddressRules {
             never,
             allowed,
             denied: self.addresses.denial(address, DeniedBy::Person, now),
-            ports: self.addresses.blocks.held_ports(address, port, now),
+            ports: self.addresses.blocks.blocked_ports(address, port, now),
             block: self.addresses.blocks.held(address, now),
             permanent: self.addresses.denial(address, DeniedBy::Threshold, now).map(|(network, _)| network),
             feeds: None,

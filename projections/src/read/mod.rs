@@ -68,7 +68,7 @@ pub(crate) use protection::sentence::describe_attack;
 
 use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
-use crate::decide::precedence::Held;
+use crate::decide::precedence::AddressRules;
 use crate::decide::{
     Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, KnownSources, Times,
 };
@@ -267,12 +267,12 @@ impl ReadModels {
 
     /// All rules about an address, and about one of its ports if `port` is set: the same as
     /// [`Model::held`](crate::decide::Model::held) of the same log.
-    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Held {
+    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let never = special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
         match never {
-            Some(_) => Held { never, ..Held::default() },
-            None => Held {
+            Some(_) => AddressRules { never, ..AddressRules::default() },
+            None => AddressRules {
                 is_known_source: self.known_sources.has(address, now),
                 ..self.denylist.held(address, port, now)
             },

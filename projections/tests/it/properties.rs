@@ -12,7 +12,7 @@ use log_format::event::{
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::time::Timestamp;
-use projections::decide::precedence::Held;
+use projections::decide::precedence::AddressRules;
 use projections::decide::{
     BlockItem, CommandBody, Decision, Expiry, ListItem, Model, SOFT_BLOCK_SECONDS, Verdict, decide,
     precedence,
@@ -224,7 +224,7 @@ fn check_plans(world: &World) {
             let held = world.model.held(address, port, world.now);
             let shown = world.views.held(address, port, world.now);
             // If two hosts have the same address, either may be named.
-            let shown = Held { never: held.never.filter(|_| shown.never.is_some()), ..shown };
+            let shown = AddressRules { never: held.never.filter(|_| shown.never.is_some()), ..shown };
             assert_eq!(shown, held, "what is shown is what is decided");
             let is_narrow = precedence::ruling(&held).step == precedence::Step::PortBlock;
             let ports = whole.port_blocks.get(&address);

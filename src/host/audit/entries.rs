@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{ChapterEvent, Event, HostEvent, Text};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, Salt};
-use log_format::readers::{HIDDEN, Place, rewrite_entry};
+use log_format::readers::{HIDDEN, TextLocation, rewrite_entry};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
 use projections::audit::{Entry, Record, Values};
@@ -103,7 +103,7 @@ impl Entries {
 
 /// Exports of earlier versions have whole URLs in their events, and this part of them in their
 /// records. What today's exports show of a URL stays as it is.
-fn url_in_record(place: Place, url: &[u8]) -> Option<String> {
+fn url_in_record(place: TextLocation, url: &[u8]) -> Option<String> {
     let marks: &[char] = match (place.owner, place.variant, place.field) {
         ("SettingChange", "Webhook", _) => &['/', '?'],
         ("FeedSubscribed", _, "url") => &['?'],
@@ -124,8 +124,8 @@ mod tests {
 
     #[test]
     fn the_records_of_earlier_exports_are_made_again_as_they_were() {
-        let feed = Place { owner: "FeedSubscribed", variant: "", field: "url" };
-        let webhook = Place { owner: "SettingChange", variant: "Webhook", field: "" };
+        let feed = TextLocation { owner: "FeedSubscribed", variant: "", field: "url" };
+        let webhook = TextLocation { owner: "SettingChange", variant: "Webhook", field: "" };
         let url = b"https://example.net/list?key=1";
         assert_eq!(url_in_record(feed, url).as_deref(), Some("https://example.net/list?***"));
         assert_eq!(url_in_record(webhook, url).as_deref(), Some("https://example.net/***"));

@@ -19,7 +19,7 @@ use log_format::event::Sanction;
 use log_format::time::Timestamp;
 
 use crate::address::NeverBlocked;
-pub use crate::block_table::{HeldBlock, HeldPorts};
+pub use crate::block_table::{LiveBlock, BlockedPorts};
 use crate::decide::Verdict;
 
 /// A step of the order.
@@ -73,7 +73,7 @@ impl Step {
 
 /// All rules about an address at one time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Held {
+pub struct AddressRules {
     /// Why it is never blocked.
     pub never: Option<NeverBlocked>,
     /// The live allowance with the longest prefix, and its end.
@@ -81,9 +81,9 @@ pub struct Held {
     /// An administrator's live denial with the longest prefix, and its end.
     pub denied: Option<(IpNet, Option<Timestamp>)>,
     /// Blocks of its ports.
-    pub ports: HeldPorts,
+    pub ports: BlockedPorts,
     /// The strongest live block of the address, or of a network around it.
-    pub block: Option<HeldBlock>,
+    pub block: Option<LiveBlock>,
     /// The permanent block after too many temporary ones.
     pub permanent: Option<IpNet>,
     /// The network that enough feeds list. It is not in the log: only hosts that have read the
@@ -103,7 +103,7 @@ pub fn names_one_address(network: &IpNet) -> bool {
     network.prefix_len() == network.max_prefix_len()
 }
 
-impl Held {
+impl AddressRules {
     /// Whether a denied network holds the address and spares it.
     pub fn is_spared_by_denial(&self) -> bool {
         self.is_known_source && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
@@ -185,18 +185,18 @@ pub struct Ruling {
 }
 
 /// What applies.
-pub fn verdict(held: &Held) -> Verdict {
+pub fn verdict(held: &AddressRules) -> Verdict {
     walk(held, |_, _| {}).1
 }
 
 /// What applies, and how it was decided.
-pub fn ruling(held: &Held) -> Ruling {
+pub fn ruling(held: &AddressRules) -> Ruling {
     let mut passed = Vec::new();
     let (step, verdict) = walk(held, |step, why| passed.push((step, why)));
     Ruling { verdict, step, passed }
 }
 
-fn walk(held: &Held, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
+fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
     for step in Step::ALL {
         match weigh(step, held) {
             Ok(verdict) => return (step, verdict),
@@ -206,20 +206,20 @@ fn walk(held: &Held, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
     (Step::Accept, Verdict::Free)
 }
 
-fn weigh(step: Step, held: &Held) -> Result<Verdict, Passed> {
+fn weigh(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
     match step {
         Step::NeverBlock => held.never.map(Verdict::NeverBlocked).ok_or(Passed::NotProtected),
         Step::Lists if held.is_spared_by_denial() => {
-            lists(&Held { denied: None, ..*held }).ok_or(Passed::Spared)
+            lists(&AddressRules { denied: None, ..*held }).ok_or(Passed::Spared)
         }
         Step::Lists => lists(held).ok_or(Passed::OnNoList),
         Step::PortBlock => match held.ports {
-            HeldPorts { asked: Some(_), others: _ } if held.permanent.is_some() => {
+            BlockedPorts { asked: Some(_), others: _ } if held.permanent.is_some() => {
                 Err(Passed::WeakerThanPermanent)
             }
-            HeldPorts { asked: Some(block), others: _ } => Ok(of_block(block)),
-            HeldPorts { asked: None, others: 0 } => Err(Passed::NoPortBlock),
-            HeldPorts { asked: None, others } => Err(Passed::OtherPorts(others)),
+            BlockedPorts { asked: Some(block), others: _ } => Ok(of_block(block)),
+            BlockedPorts { asked: None, others: 0 } => Err(Passed::NoPortBlock),
+            BlockedPorts { asked: None, others } => Err(Passed::OtherPorts(others)),
         },
         Step::Block => match (held.block, held.permanent) {
             (None, _) => Err(Passed::NoBlock),
@@ -244,7 +244,7 @@ fn weigh(step: Step, held: &Held) -> Result<Verdict, Passed> {
     }
 }
 
-fn lists(held: &Held) -> Option<Verdict> {
+fn lists(held: &AddressRules) -> Option<Verdict> {
     match (held.allowed, held.denied) {
         (Some((network, until)), denied)
             if denied.is_none_or(|(denied, _)| denied.prefix_len() <= network.prefix_len()) =>
@@ -256,7 +256,7 @@ fn lists(held: &Held) -> Option<Verdict> {
     }
 }
 
-fn of_block(HeldBlock { network: _, sanction, until }: HeldBlock) -> Verdict {
+fn of_block(LiveBlock { network: _, sanction, until }: LiveBlock) -> Verdict {
     if sanction <= Sanction::SoftBlock { Verdict::SoftBlocked { until } } else { Verdict::Blocked { until } }
 }
 
@@ -277,9 +277,9 @@ mod tests {
         (8..=32_u8).prop_map(|length| format!("192.0.2.1/{length}").parse::<IpNet>().unwrap().trunc())
     }
 
-    fn block() -> impl Strategy<Value = HeldBlock> {
+    fn block() -> impl Strategy<Value = LiveBlock> {
         let sanction = prop::sample::select(vec![Sanction::SoftBlock, Sanction::Block]);
-        (network(), sanction, 1..100_u64).prop_map(|(network, sanction, until)| HeldBlock {
+        (network(), sanction, 1..100_u64).prop_map(|(network, sanction, until)| LiveBlock {
             network,
             sanction,
             until: Timestamp::from_seconds(until),
@@ -297,20 +297,20 @@ mod tests {
             permanent in prop::option::of(network()),
             feeds in prop::option::of(network()),
             border in prop_oneof![Just(Border::Open), Just(Border::Exempt), network().prop_map(Border::Closed)],
-        ) -> Held {
-            let ports = HeldPorts { asked, others };
+        ) -> AddressRules {
+            let ports = BlockedPorts { asked, others };
             let lists = [allowed, denied].map(|network| network.map(|network| (network, None)));
             let [allowed, denied] = lists;
-            Held { never, allowed, denied, ports, block, permanent, feeds, border, ..Held::default() }
+            AddressRules { never, allowed, denied, ports, block, permanent, feeds, border, ..AddressRules::default() }
         }
     }
 
     #[test]
     fn a_permanent_block_is_stronger_than_that_of_a_port() {
         let network = "192.0.2.1/32".parse().unwrap();
-        let port = HeldBlock { network, sanction: Sanction::SoftBlock, until: Timestamp::from_seconds(9) };
-        let ports = HeldPorts { asked: Some(port), others: 0 };
-        let ruling = ruling(&Held { ports, permanent: Some(network), ..Held::default() });
+        let port = LiveBlock { network, sanction: Sanction::SoftBlock, until: Timestamp::from_seconds(9) };
+        let ports = BlockedPorts { asked: Some(port), others: 0 };
+        let ruling = ruling(&AddressRules { ports, permanent: Some(network), ..AddressRules::default() });
         assert_eq!(
             (ruling.step, ruling.verdict),
             (Step::Permanent, Verdict::Denied { network, until: None })
@@ -322,13 +322,13 @@ mod tests {
         let address: IpNet = "192.0.2.1/32".parse().unwrap();
         let network: IpNet = "192.0.2.0/24".parse().unwrap();
         for (listed, is_spared) in [
-            (Held { denied: Some((network, None)), ..Held::default() }, true),
-            (Held { feeds: Some(network), ..Held::default() }, true),
-            (Held { feeds: Some(address), ..Held::default() }, true),
-            (Held { denied: Some((address, None)), ..Held::default() }, false),
+            (AddressRules { denied: Some((network, None)), ..AddressRules::default() }, true),
+            (AddressRules { feeds: Some(network), ..AddressRules::default() }, true),
+            (AddressRules { feeds: Some(address), ..AddressRules::default() }, true),
+            (AddressRules { denied: Some((address, None)), ..AddressRules::default() }, false),
         ] {
             assert!(drops(verdict(&listed)), "a stranger passes: {listed:?}");
-            let known = ruling(&Held { is_known_source: true, is_known_here: true, ..listed });
+            let known = ruling(&AddressRules { is_known_source: true, is_known_here: true, ..listed });
             assert_eq!(drops(known.verdict), !is_spared, "{listed:?}");
             assert_eq!(known.passed.iter().any(|(_, why)| *why == Passed::Spared), is_spared);
         }
@@ -338,13 +338,13 @@ mod tests {
         #[test]
         fn never_blocked_addresses_are_never_blocked_by_any_rule(held in held()) {
             let never = Some(NeverBlocked::Multicast);
-            let held = Held { never, ..held };
+            let held = AddressRules { never, ..held };
             prop_assert!(!drops(verdict(&held)));
         }
 
         #[test]
         fn the_longest_prefix_wins_and_of_equals_the_allowance(held in held()) {
-            let held = Held { never: None, ..held };
+            let held = AddressRules { never: None, ..held };
             match (held.allowed, held.denied) {
                 (None, None) => {}
                 (Some(_), None) => prop_assert!(!drops(verdict(&held))),
@@ -357,8 +357,8 @@ mod tests {
 
         #[test]
         fn cluster_rules_override_feeds(held in held()) {
-            let held = Held { border: Border::Open, ..held };
-            let without = verdict(&Held { feeds: None, ..held });
+            let held = AddressRules { border: Border::Open, ..held };
+            let without = verdict(&AddressRules { feeds: None, ..held });
             if without == Verdict::Free {
                 prop_assert_eq!(drops(verdict(&held)), held.feeds.is_some());
             } else {
@@ -368,7 +368,7 @@ mod tests {
 
         #[test]
         fn a_country_decides_only_where_nothing_else_does(held in held()) {
-            let without = verdict(&Held { border: Border::Open, ..held });
+            let without = verdict(&AddressRules { border: Border::Open, ..held });
             let expected = drops(without) || without == Verdict::Free && matches!(held.border, Border::Closed(_));
             prop_assert_eq!(drops(verdict(&held)), expected);
         }
@@ -376,14 +376,14 @@ mod tests {
         #[test]
         fn a_port_block_affects_only_its_port(held in held()) {
             let ports = held.ports;
-            let free = Held { ports, ..Held::default() };
+            let free = AddressRules { ports, ..AddressRules::default() };
             prop_assert_eq!(drops(verdict(&free)), held.ports.asked.is_some());
         }
 
         #[test]
         fn without_rules_nothing_is_blocked_and_soft_blocks_do_not_weaken_permanent_ones(held in held()) {
-            prop_assert_eq!(verdict(&Held::default()), Verdict::Free);
-            let plain = Held { never: None, allowed: None, ports: HeldPorts::default(), ..held };
+            prop_assert_eq!(verdict(&AddressRules::default()), Verdict::Free);
+            let plain = AddressRules { never: None, allowed: None, ports: BlockedPorts::default(), ..held };
             if plain.permanent.is_some() {
                 let is_soft = matches!(verdict(&plain), Verdict::SoftBlocked { .. } | Verdict::Free);
                 prop_assert!(!is_soft);

@@ -14,16 +14,16 @@ use crate::decide::Model;
 use crate::url::shortened;
 
 /// A URL as the state has it.
-struct Held<'a> {
+struct StoredUrl<'a> {
     /// `None`: the webhook.
     feed: Option<&'a Text>,
     url: &'a Text,
     sealed: Option<&'a Sealed>,
 }
 
-fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = Held<'a>> {
-    let webhook = Held { feed: None, url: &settings.webhook, sealed: settings.sealed_webhook.as_ref() };
-    let of_feeds = feeds.iter().map(|(name, feed)| Held {
+fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = StoredUrl<'a>> {
+    let webhook = StoredUrl { feed: None, url: &settings.webhook, sealed: settings.sealed_webhook.as_ref() };
+    let of_feeds = feeds.iter().map(|(name, feed)| StoredUrl {
         feed: Some(name),
         url: &feed.url,
         sealed: feed.sealed_url.as_ref(),

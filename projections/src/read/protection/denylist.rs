@@ -16,7 +16,7 @@ use super::order::{BlockKey, RowOrder};
 use super::search::{BlockSearch, page_of};
 use crate::block_table::{Block, BlockTable, network_of};
 use crate::decide::DeniedBy;
-use crate::decide::precedence::Held;
+use crate::decide::precedence::AddressRules;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 use crate::read::{Found, Page, TextFilter};
@@ -352,20 +352,20 @@ impl DenylistView {
 
     /// All rules about an address and one of its ports at `now`, except for addresses that are
     /// never blocked.
-    pub(in crate::read) fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> Held {
+    pub(in crate::read) fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let denied = |by: DeniedBy| {
             let mut covering = self.denied.covering(address, now);
             covering.find(|(_, denied)| denied.by == by).map(|(network, denied)| (network, denied.until))
         };
         let mut allowed = self.allowed.covering(address, now);
-        Held {
+        AddressRules {
             never: None,
             allowed: allowed.next().map(|(network, row)| (network, row.until)),
             denied: denied(DeniedBy::Person),
-            ports: self.blocks.held_ports(address, port, now),
+            ports: self.blocks.blocked_ports(address, port, now),
             block: self.blocks.held(address, now),
             permanent: denied(DeniedBy::Threshold).map(|(network, _)| network),
-            ..Held::default()
+            ..AddressRules::default()
         }
     }
 

@@ -101,7 +101,7 @@ impl Endpoints {
     }
 
     /// Adds the addresses of a system without those of smaller systems within it.
-    fn push_own(&self, network: IpNet, ranges: &mut Vec<(Place, Place)>) {
+    fn push_own(&self, network: IpNet, ranges: &mut Vec<(AddressKey, AddressKey)>) {
         let ((family, mut next), (_, last)) = ends(network);
         for inner in self.within(&network).filter(|inner| *inner != network) {
             let ((_, first), (_, end)) = ends(inner);
@@ -121,7 +121,7 @@ impl Endpoints {
 }
 
 /// An address in the order of its family.
-type Place = (Family, u128);
+type AddressKey = (Family, u128);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Family {
@@ -131,7 +131,7 @@ enum Family {
 
 /// Addresses as ranges in order: the first and the last of each. None overlaps another.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct AddressRanges(Vec<(Place, Place)>);
+pub(super) struct AddressRanges(Vec<(AddressKey, AddressKey)>);
 
 impl AddressRanges {
     pub(super) fn is_empty(&self) -> bool {
@@ -146,14 +146,14 @@ impl AddressRanges {
     }
 }
 
-fn place(address: IpAddr) -> Place {
+fn place(address: IpAddr) -> AddressKey {
     match address {
         IpAddr::V4(address) => (Family::V4, address.to_bits().into()),
         IpAddr::V6(address) => (Family::V6, address.to_bits()),
     }
 }
 
-fn ends(network: IpNet) -> (Place, Place) {
+fn ends(network: IpNet) -> (AddressKey, AddressKey) {
     (place(network.network()), place(network.broadcast()))
 }
 

@@ -13,7 +13,7 @@ use super::denylist::{AllowedRow, DenylistRow};
 use super::notes::NoteRow;
 use super::known_sources::KnownSourceRow;
 use crate::address::canonical;
-use crate::decide::precedence::{self, Border, Held, HeldBlock, Passed, Ruling};
+use crate::decide::precedence::{self, Border, AddressRules, LiveBlock, Passed, Ruling};
 use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
 use crate::read::{Page, ReadModels};
 
@@ -109,7 +109,7 @@ impl ReadModels {
             Some(_) => Border::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
-        let held = Held {
+        let held = AddressRules {
             feeds: here.feeds,
             border,
             is_known_here: here.is_known_source,
@@ -154,11 +154,11 @@ impl ReadModels {
 
     /// The ruling with the blocks around phones: they count like a block of each port that they
     /// drop.
-    fn ruling_with(&self, mut held: Held, blocks: &[DenylistRow<'_>], asked: Option<SocketAddr>) -> Ruling {
+    fn ruling_with(&self, mut held: AddressRules, blocks: &[DenylistRow<'_>], asked: Option<SocketAddr>) -> Ruling {
         let around = || blocks.iter().filter(|row| self.spared_by(row).is_some());
         let dropping = around().filter(|row| asked.is_some_and(|phone| self.is_hit_by(row, phone)));
         let dropping = dropping.filter_map(|row| {
-            Some(HeldBlock { network: row.network(), sanction: row.sanction, until: row.until? })
+            Some(LiveBlock { network: row.network(), sanction: row.sanction, until: row.until? })
         });
         held.ports.asked = dropping.chain(held.ports.asked).max_by_key(|block| (block.sanction, block.until));
         let mut ruling = precedence::ruling(&held);

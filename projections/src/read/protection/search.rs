@@ -65,12 +65,12 @@ pub fn page_of<K: Copy>(sorted: &[K], page: Page) -> Found<K> {
 pub struct BlockSearch {
     /// What it has found so far.
     pub hits: Hits<BlockKey>,
-    place: Place,
+    place: Cursor,
 }
 
 /// Behind which row a search goes on.
 #[derive(Debug, Clone, Copy)]
-enum Place {
+enum Cursor {
     Blocks(Option<IpAddr>),
     Denied(Option<IpNet>),
     End,
@@ -78,7 +78,7 @@ enum Place {
 
 impl Default for BlockSearch {
     fn default() -> Self {
-        Self { hits: Hits(Vec::new()), place: Place::Blocks(None) }
+        Self { hits: Hits(Vec::new()), place: Cursor::Blocks(None) }
     }
 }
 
@@ -107,29 +107,29 @@ impl DenylistView {
         };
         let (mut count, mut last) = (0, search.place);
         match search.place {
-            Place::Blocks(behind) => {
+            Cursor::Blocks(behind) => {
                 for (address, blocks) in self.blocks.after(behind).take(PIECE) {
                     let in_force = blocks.iter().filter(|block| self.drops(address, block, now));
                     in_force.for_each(|block| add(block_row(address, block)));
-                    (count, last) = (count + 1, Place::Blocks(Some(address)));
+                    (count, last) = (count + 1, Cursor::Blocks(Some(address)));
                 }
             }
-            Place::Denied(behind) => {
+            Cursor::Denied(behind) => {
                 for (network, denied) in self.denied.after(behind, now).take(PIECE) {
                     if self.is_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }
-                    (count, last) = (count + 1, Place::Denied(Some(network)));
+                    (count, last) = (count + 1, Cursor::Denied(Some(network)));
                 }
             }
-            Place::End => {}
+            Cursor::End => {}
         }
         search.place = match last {
             last if count == PIECE => last,
-            Place::Blocks(_) => Place::Denied(None),
-            Place::Denied(_) | Place::End => Place::End,
+            Cursor::Blocks(_) => Cursor::Denied(None),
+            Cursor::Denied(_) | Cursor::End => Cursor::End,
         };
-        !matches!(search.place, Place::End)
+        !matches!(search.place, Cursor::End)
     }
 
     /// The same for one of the lists.

@@ -44,12 +44,13 @@ impl Part {
 
 /// A log without its parts.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Outline(Held<Segment, AttackRow>);
+pub(crate) struct Outline(OutlineData<Segment, AttackRow>);
 
 /// Segments and rows are borrowed for writing.
 #[derive(Debug, Serialize, Deserialize)]
-struct Held<S, R> {
-    segments: Vec<Place<S>>,
+#[serde(rename = "Held")]
+struct OutlineData<S, R> {
+    segments: Vec<SegmentStorage<S>>,
     gone: usize,
     tail: Vec<R>,
     text_bytes: u64,
@@ -57,7 +58,8 @@ struct Held<S, R> {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-enum Place<S> {
+#[serde(rename = "Place")]
+enum SegmentStorage<S> {
     Here(S),
     Apart(PartName),
 }
@@ -96,10 +98,10 @@ impl AttackLog {
     /// Everything else, as an [`Outline`].
     pub(in crate::read) fn outline(&self) -> impl Serialize {
         let place = |segment| match is_apart(segment) {
-            true => Place::Apart(Part(Arc::clone(segment)).name()),
-            false => Place::Here(segment.as_ref()),
+            true => SegmentStorage::Apart(Part(Arc::clone(segment)).name()),
+            false => SegmentStorage::Here(segment.as_ref()),
         };
-        Held {
+        OutlineData {
             segments: self.segments.iter().map(place).collect(),
             gone: self.gone,
             tail: self.tail.iter().map(Arc::as_ref).collect::<Vec<&AttackRow>>(),
@@ -119,10 +121,10 @@ impl Outline {
         self,
         mut find: impl FnMut(PartName) -> Result<Part, E>,
     ) -> Result<AttackLog, E> {
-        let Self(Held { segments, gone, tail, text_bytes, dropped }) = self;
+        let Self(OutlineData { segments, gone, tail, text_bytes, dropped }) = self;
         let segment = |place| match place {
-            Place::Here(segment) => Ok(Arc::new(segment)),
-            Place::Apart(name) => find(name).map(|Part(segment)| segment),
+            SegmentStorage::Here(segment) => Ok(Arc::new(segment)),
+            SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
         };
         let segments = segments.into_iter().map(segment).collect::<Result<Vec<_>, _>>()?;
         let held = segments.iter().map(|segment| segment.len()).fold(tail.len(), usize::saturating_add);
