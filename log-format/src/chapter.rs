@@ -24,7 +24,7 @@ mod reader;
 mod sidecar;
 mod split;
 pub(crate) mod stream;
-mod thin;
+mod prune;
 mod verify;
 
 use std::path::{Path, PathBuf};
@@ -38,8 +38,8 @@ pub use part::Part;
 pub use reader::ChapterReader;
 pub use split::{EventPart, Split, SplitError};
 pub use stream::MAX_FRAME;
-pub use thin::thin;
-pub use verify::{Checked, verify};
+pub use prune::prune;
+pub use verify::{VerifiedChapter, verify};
 
 use crate::disk::{self, Access, Disk, DiskError, DiskFile};
 use crate::ids::ChapterNumber;

@@ -233,7 +233,7 @@ pub(crate) enum FileEnd {
 }
 
 /// Why the expected batch could not be read.
-enum Bad {
+enum BadBatch {
     Nothing,
     Header,
     Stray(BatchHeader),
@@ -310,16 +310,16 @@ impl<F: DiskFile> FileScan<F> {
         Ok((!all_zero(padding)).then_some((start, length)))
     }
 
-    fn examine(&mut self) -> Result<Result<BatchHeader, Bad>, DiskError> {
+    fn examine(&mut self) -> Result<Result<BatchHeader, BadBatch>, DiskError> {
         let sector = self.window.at(self.offset, SECTOR)?;
         if all_zero(sector) {
-            return Ok(Err(Bad::Nothing));
+            return Ok(Err(BadBatch::Nothing));
         }
         let Some(header) = BatchHeader::read(sector) else {
-            return Ok(Err(Bad::Header));
+            return Ok(Err(BadBatch::Header));
         };
         if header.nonce != self.nonce || header.number != self.due {
-            return Ok(Err(Bad::Stray(header)));
+            return Ok(Err(BadBatch::Stray(header)));
         }
         #[cfg(bug = "torn_taken_for_whole")]
         if crate::planted::is_on("torn_taken_for_whole") {
@@ -327,16 +327,16 @@ impl<F: DiskFile> FileScan<F> {
         }
         let body = self.body(self.offset, &header)?;
         let whole = body.len() == header.body_bytes() && crc32c::crc32c(body) == header.body_crc;
-        Ok(if whole { Ok(header) } else { Err(Bad::Body(header)) })
+        Ok(if whole { Ok(header) } else { Err(BadBatch::Body(header)) })
     }
 
     /// Judges the first bad place.
-    fn judge(&mut self, bad: Bad) -> Result<FileEnd, DiskError> {
+    fn judge(&mut self, bad: BadBatch) -> Result<FileEnd, DiskError> {
         let rest = self.scan_rest()?;
         let has_no_header = self.is_all_but_zero()?;
         let header = match &bad {
-            Bad::Body(header) => Some(*header),
-            Bad::Nothing | Bad::Header | Bad::Stray(_) => None,
+            BadBatch::Body(header) => Some(*header),
+            BadBatch::Nothing | BadBatch::Header | BadBatch::Stray(_) => None,
         };
         if let Some(later) = rest.later {
             return Ok(FileEnd::Corrupt(later, header));
@@ -345,16 +345,16 @@ impl<F: DiskFile> FileScan<F> {
             return Ok(FileEnd::Corrupt(Evidence::LaterHeader { offset }, header));
         }
         Ok(match bad {
-            Bad::Nothing if rest.is_zero => FileEnd::Clean,
-            Bad::Nothing | Bad::Header | Bad::Body(_) if rest.is_due_elsewhere => {
+            BadBatch::Nothing if rest.is_zero => FileEnd::Clean,
+            BadBatch::Nothing | BadBatch::Header | BadBatch::Body(_) if rest.is_due_elsewhere => {
                 FileEnd::Suspect(Evidence::StrayHeader { batch: self.due }, None)
             }
-            Bad::Nothing => FileEnd::Torn(Evidence::BatchHeader),
-            Bad::Header if has_no_header => FileEnd::Torn(Evidence::BatchHeader),
-            Bad::Header => FileEnd::Suspect(Evidence::BatchHeader, None),
-            Bad::Stray(stray) => FileEnd::Suspect(Evidence::StrayHeader { batch: stray.number }, None),
-            Bad::Body(header) if self.lacks_sectors(&header)? => FileEnd::Torn(Evidence::BatchBody),
-            Bad::Body(header) => FileEnd::Suspect(Evidence::BatchBody, Some(header)),
+            BadBatch::Nothing => FileEnd::Torn(Evidence::BatchHeader),
+            BadBatch::Header if has_no_header => FileEnd::Torn(Evidence::BatchHeader),
+            BadBatch::Header => FileEnd::Suspect(Evidence::BatchHeader, None),
+            BadBatch::Stray(stray) => FileEnd::Suspect(Evidence::StrayHeader { batch: stray.number }, None),
+            BadBatch::Body(header) if self.lacks_sectors(&header)? => FileEnd::Torn(Evidence::BatchBody),
+            BadBatch::Body(header) => FileEnd::Suspect(Evidence::BatchBody, Some(header)),
         })
     }
 

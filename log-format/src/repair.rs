@@ -37,25 +37,25 @@ use crate::wal::{self, Batch, ConfState, Durability, LogEntry, WalIdentity, Walk
 
 /// The next repair: where the damage is, and what its repair needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RepairOrder {
+pub struct RepairRequest {
     /// The damage.
     pub damage: Damage,
     /// What to pass to [`apply`].
-    pub need: Need,
+    pub need: RepairInput,
 }
 
 /// What a repair needs from other hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need {
+pub enum RepairInput {
     /// Nothing: a header is damaged, and its right bytes are known.
     Nothing,
     /// The records of a batch.
-    Records(RecordsNeed),
+    Records(NeededRecords),
 }
 
 /// The records of a batch whose header is sound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RecordsNeed {
+pub struct NeededRecords {
     /// First and last index of the entries; `None` if the batch has none.
     pub entries: Option<(LogIndex, LogIndex)>,
     /// Whether the members as of this batch are needed besides those in the log.
@@ -122,7 +122,7 @@ pub enum RepairError {
 
 /// A repair order with the details that carry it out.
 struct Plan {
-    order: RepairOrder,
+    order: RepairRequest,
     fix: Fix,
     /// Member lists in the log itself.
     members: Vec<ConfState>,
@@ -141,7 +141,7 @@ pub fn find<D: Disk>(
     disk: &D,
     data: &Path,
     identity: &WalIdentity,
-) -> Result<Option<RepairOrder>, RecoverError> {
+) -> Result<Option<RepairRequest>, RecoverError> {
     plan(disk, data, identity).map(|plan| plan.map(|plan| plan.order))
 }
 
@@ -152,7 +152,7 @@ pub fn apply<D: Disk>(
     disk: &D,
     data: &Path,
     identity: &WalIdentity,
-    order: &RepairOrder,
+    order: &RepairRequest,
     (entries, members): (&[LogEntry], &[ConfState]),
 ) -> Result<(), RepairError> {
     let _lock = wal::lock(disk, data)?;
@@ -173,13 +173,13 @@ pub fn apply<D: Disk>(
     Ok(())
 }
 
-fn check_entries(order: &RepairOrder, entries: &[LogEntry]) -> Result<(), RepairError> {
+fn check_entries(order: &RepairRequest, entries: &[LogEntry]) -> Result<(), RepairError> {
     let batch = order.damage.batch;
     let is = entries.first().zip(entries.last()).map(|(first, last)| (first.index, last.index));
     let follows = |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
     match order.need {
-        Need::Records(need) if need.entries == is && entries.windows(2).all(follows) => Ok(()),
-        Need::Records(_) | Need::Nothing => Err(RepairError::Entries { batch }),
+        RepairInput::Records(need) if need.entries == is && entries.windows(2).all(follows) => Ok(()),
+        RepairInput::Records(_) | RepairInput::Nothing => Err(RepairError::Entries { batch }),
     }
 }
 
@@ -209,7 +209,7 @@ fn plan<D: Disk>(disk: &D, data: &Path, identity: &WalIdentity) -> Result<Option
         Err(RecoverError::Corrupt(damage)) => {
             let fix = headers::file_header(disk, &damage, identity, None)?;
             let fix = fix.ok_or_else(|| RecoverError::Corrupt(damage.clone()))?;
-            let order = RepairOrder { damage: *damage, need: Need::Nothing };
+            let order = RepairRequest { damage: *damage, need: RepairInput::Nothing };
             return Ok(Some(Plan { order, fix: Fix::Bytes(fix), members: Vec::new() }));
         }
         Err(error) => return Err(error),
@@ -230,11 +230,11 @@ fn plan<D: Disk>(disk: &D, data: &Path, identity: &WalIdentity) -> Result<Option
         return Err(error);
     };
     let need = match &fix {
-        Fix::Bytes(_) => Need::Nothing,
-        Fix::Records(header) => Need::Records(need(header)),
+        Fix::Bytes(_) => RepairInput::Nothing,
+        Fix::Records(header) => RepairInput::Records(need(header)),
     };
     let members = members(disk, &directory, walk.conf_state)?;
-    Ok(Some(Plan { order: RepairOrder { damage: *damage, need }, fix, members }))
+    Ok(Some(Plan { order: RepairRequest { damage: *damage, need }, fix, members }))
 }
 
 /// Finds a repair, if there is one.
@@ -280,14 +280,14 @@ fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
     }
 }
 
-fn need(header: &BatchHeader) -> RecordsNeed {
+fn need(header: &BatchHeader) -> NeededRecords {
     let entries = header.entries();
     let members = match u64::from(header.count).saturating_sub(entries) {
         0 => Members::Absent,
         1 => Members::Possible, // Or a filler.
         _ => Members::Present,
     };
-    RecordsNeed {
+    NeededRecords {
         entries: (0 < entries).then_some((header.first, header.last)),
         members,
         count: header.count,

@@ -202,7 +202,7 @@ impl Report {
 }
 
 /// What the log states about its chapters, to compare with the files.
-struct Claims<'a> {
+struct ExpectedChapters<'a> {
     seals: BTreeMap<ChapterNumber, Hash>,
     /// Clusters that were forced to continue as another.
     forced: BTreeSet<ClusterId>,
@@ -216,7 +216,7 @@ struct Claims<'a> {
     check: CheckSignature<'a>,
 }
 
-impl Claims<'_> {
+impl ExpectedChapters<'_> {
     /// A chapter that is not sealed here yet has nothing to compare.
     fn compare(&mut self, event: &Event, report: &mut Report) {
         match event {
@@ -362,16 +362,16 @@ impl<D: Disk + Clone> LogView<D> {
             Ending::Suspect(damage) => report.note(Problem::Suspect(damage.clone())),
         }
         self.strays.iter().for_each(|stray| report.note(Problem::Stray(stray.clone())));
-        let (seals, thinned) = self.sound_chapters(&mut report);
+        let (seals, pruned) = self.sound_chapters(&mut report);
         let mut next = LogIndex::new(1);
         if seals.last().map_or(LogIndex::default(), |seal| seal.last.index).next() < report.first {
             let from = report.sealed.next();
             next = report.first;
             report.note(Problem::Gap { from, first: next });
         }
-        let passages = self.passages(&seals);
+        let forced_cluster_starts = self.forced_cluster_starts(&seals);
         let seals = seals.iter().map(|seal| (seal.chapter, seal.hash())).collect();
-        let mut claims = Claims {
+        let mut claims = ExpectedChapters {
             seals,
             forced: BTreeSet::new(),
             keys: BTreeMap::new(),
@@ -395,17 +395,17 @@ impl<D: Disk + Clone> LogView<D> {
             }
         }
         self.compare_erasures(&claims, &mut report);
-        for chapter in thinned.into_iter().filter(|own| !claims.erases_old || claims.erased < *own) {
+        for chapter in pruned.into_iter().filter(|own| !claims.erases_old || claims.erased < *own) {
             report.note(Problem::ErasedUnordered { chapter });
         }
-        for (chapter, cluster) in passages.into_iter().filter(|(_, before)| !claims.forced.contains(before)) {
+        for (chapter, cluster) in forced_cluster_starts.into_iter().filter(|(_, before)| !claims.forced.contains(before)) {
             report.note(Problem::Foreign { chapter, cluster });
         }
         report
     }
 
     /// Only the log proves an order to erase; the note in the chapter is this host's own.
-    fn compare_erasures(&self, claims: &Claims<'_>, report: &mut Report) {
+    fn compare_erasures(&self, claims: &ExpectedChapters<'_>, report: &mut Report) {
         for chapter in self.erased.iter().copied().filter(|chapter| claims.erased < *chapter) {
             report.note(Problem::ErasedUnordered { chapter });
         }
@@ -418,7 +418,7 @@ impl<D: Disk + Clone> LogView<D> {
     }
 
     /// The first chapters of forced clusters, each with the previous cluster.
-    fn passages(&self, seals: &[Seal]) -> Vec<(ChapterNumber, ClusterId)> {
+    fn forced_cluster_starts(&self, seals: &[Seal]) -> Vec<(ChapterNumber, ClusterId)> {
         let own = self.identity.cluster;
         let clusters = seals.iter().map(|seal| (seal.chapter, seal.cluster));
         let behind = seals.last().map(|seal| (ChapterNumber::new(seal.chapter.get().saturating_add(1)), own));
@@ -456,22 +456,22 @@ impl<D: Disk + Clone> LogView<D> {
 
     /// The seals of all chapters up to the first unusable one, and those that lack old events.
     fn sound_chapters(&self, report: &mut Report) -> (Vec<Seal>, Vec<ChapterNumber>) {
-        let (mut seals, mut thinned) = (Vec::<Seal>::new(), Vec::new());
+        let (mut seals, mut pruned) = (Vec::<Seal>::new(), Vec::new());
         loop {
             match chapter::next_seal(&*self.disk, &self.data, seals.last()) {
                 Ok(Some(seal)) => {
                     match chapter::verify(&*self.disk, &self.data, &seal) {
-                        Ok(checked) => thinned.extend(checked.is_thinned.then_some(seal.chapter)),
+                        Ok(checked) => pruned.extend(checked.is_pruned.then_some(seal.chapter)),
                         Err(error) => report.note(Problem::Chapter(Box::new(error))),
                     }
                     report.chapters += 1;
                     (report.sealed, report.seal) = (seal.last.index, Some(seal.hash()));
                     seals.push(seal);
                 }
-                Ok(None) => return (seals, thinned),
+                Ok(None) => return (seals, pruned),
                 Err(error) => {
                     report.note(Problem::Chapter(Box::new(error)));
-                    return (seals, thinned);
+                    return (seals, pruned);
                 }
             }
         }

@@ -16,7 +16,7 @@ use consensus::rt::writer::{Gathered, WriterError, write_hard_state};
 use log_format::disk::{Disk as _, DiskError, Fault, MemoryDisk};
 use log_format::ids::{HostId, LogIndex};
 use log_format::recover::{Ending, RecoverError};
-use log_format::repair::{self, Need};
+use log_format::repair::{self, RepairInput};
 use log_format::time::Timestamp;
 use log_format::verify::LogView;
 use log_format::wal::{
@@ -364,7 +364,7 @@ impl Drive {
     /// Ends all disk faults.
     pub(crate) fn heal(&mut self) {
         (self.write_fault, self.is_write_fault_under_way) = (None, false);
-        self.disk.mend();
+        self.disk.clear_faults();
     }
 
     /// How the current write, or the small work of an idle writer, will fail.
@@ -389,8 +389,8 @@ impl Drive {
                 Err(_) => return false,
             };
             let range = match order.need {
-                Need::Nothing => None,
-                Need::Records(need) => need.entries,
+                RepairInput::Nothing => None,
+                RepairInput::Records(need) => need.entries,
             };
             let offers = range.map_or(vec![Vec::new()], |(first, last)| fetch(first, last));
             let apply = |entries: &Vec<LogEntry>| {

@@ -95,7 +95,7 @@ impl Spoil {
         let recent = recent.and_then(|_| written.get(tail..)).unwrap_or(&written);
         let Some(sector) = prng.pick(recent) else { return false };
         let length = bytes.len().saturating_sub(sector * SECTOR).min(SECTOR) as u64;
-        disk.spoil(path, *sector, self.defect(length, &mut prng))
+        disk.inject_defect(path, *sector, self.defect(length, &mut prng))
     }
 
     fn defect(self, length: u64, prng: &mut Prng) -> Defect {

@@ -116,7 +116,7 @@ impl EraseOrder {
     pub fn carry_out<D: Disk>(self, disk: &D, data: &Path) -> Result<u64, ChapterError> {
         let erased = chapter::erase(disk, data, self.upto)?;
         if self.covers_old_events {
-            chapter::thin(disk, data, self.upto)?;
+            chapter::prune(disk, data, self.upto)?;
         }
         Ok(erased)
     }

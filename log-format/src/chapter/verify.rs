@@ -13,7 +13,7 @@ use crate::seal::Seal;
 
 /// The contents of a sound chapter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Checked {
+pub struct VerifiedChapter {
     /// Entries.
     pub entries: u64,
     /// Events, erased ones included.
@@ -21,11 +21,11 @@ pub struct Checked {
     /// Events whose payloads are erased.
     pub erased: u64,
     /// Whether events of class `Control` are among those.
-    pub is_thinned: bool,
+    pub is_pruned: bool,
 }
 
 /// Reads a chapter and recomputes every root of its seal, except those of erased classes.
-pub fn verify<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Checked, ChapterError> {
+pub fn verify<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<VerifiedChapter, ChapterError> {
     let mut reader = ChapterReader::open(disk, data, seal)?;
     let checked = compare(&mut reader)?;
     let attack = Part::Class(Class::Attack);
@@ -38,15 +38,15 @@ pub fn verify<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Checked, Ch
 }
 
 /// The same for a chapter that is open.
-pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<Checked, ChapterError> {
+pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<VerifiedChapter, ChapterError> {
     let seal = reader.seal().clone();
     let mut trees: [Tree; 4] = Default::default();
     let [entries, classes @ ..] = &mut trees;
-    let mut checked = Checked { entries: 0, events: 0, erased: 0, is_thinned: false };
+    let mut checked = VerifiedChapter { entries: 0, events: 0, erased: 0, is_pruned: false };
     let mut last = None;
     while let Some(split) = reader.next_split()? {
         let Split { record, payloads, subtrees } = &split;
-        checked.is_thinned |= !subtrees.is_empty();
+        checked.is_pruned |= !subtrees.is_empty();
         entries.push(merkle::leaf([record.as_slice()]));
         checked.entries += 1;
         let parts = Split::events(record).unwrap_or_default();

@@ -183,7 +183,7 @@ impl MemoryDisk {
     }
 
     /// Cancels the injected errors that have not occurred yet.
-    pub fn mend(&self) {
+    pub fn clear_faults(&self) {
         self.state().faults.clear();
     }
 

@@ -49,7 +49,7 @@ impl<D: Disk> Wal<D> {
     ) -> Result<(), AppendError> {
         self.refuse_poisoned()?;
         self.check_reset(position, conf_state, &hard_state)?;
-        let begun = self.begin_anew(position, conf_state, hard_state);
+        let begun = self.restart_log(position, conf_state, hard_state);
         self.poison_on_error(begun)
     }
 
@@ -136,7 +136,7 @@ impl<D: Disk> Wal<D> {
 
     /// The new file gets its header and a batch with the hard state before it is renamed. The
     /// header is durable first: a spare file whose first block is zero must be blank.
-    fn begin_anew(
+    fn restart_log(
         &mut self,
         position: LogPosition,
         conf_state: &ConfState,

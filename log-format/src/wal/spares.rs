@@ -50,7 +50,7 @@ pub(crate) struct Spares<D: Disk> {
     when_full: WhenFull,
     /// Zeroed files with their bytes.
     ready: VecDeque<(PathBuf, u64)>,
-    making: Option<Making<D::File>>,
+    making: Option<SpareInProgress<D::File>>,
     retired: VecDeque<Retired<D::File>>,
     next: u64,
 }
@@ -81,7 +81,7 @@ pub(super) fn lock<D: Disk>(spares: &Mutex<Spares<D>>) -> MutexGuard<'_, Spares<
     spares.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-struct Making<F> {
+struct SpareInProgress<F> {
     file: F,
     path: PathBuf,
     number: u64,
@@ -219,12 +219,12 @@ impl<D: Disk> Spares<D> {
     }
 
     /// A retired file without readers.
-    fn unread(&mut self) -> Option<Making<D::File>> {
+    fn unread(&mut self) -> Option<SpareInProgress<D::File>> {
         let Retired { file, number, bytes } = self.retired.pop_front()?;
         match Arc::try_unwrap(file) {
             Ok(file) => {
                 let path = names::spare_in_making(&self.directory, number);
-                Some(Making { file, path, number, bytes, zeroed: 0 })
+                Some(SpareInProgress { file, path, number, bytes, zeroed: 0 })
             }
             Err(file) => {
                 self.retired.push_back(Retired { file, number, bytes });
@@ -239,17 +239,17 @@ impl<D: Disk> Spares<D> {
         number
     }
 
-    fn begin(&mut self) -> Result<Making<D::File>, DiskError> {
+    fn begin(&mut self) -> Result<SpareInProgress<D::File>, DiskError> {
         if let Some(making) = self.unread() {
             return Ok(making);
         }
         let number = self.take_number();
         let path = names::spare_in_making(&self.directory, number);
         let file = self.disk.create(&path)?;
-        Ok(Making { file, path, number, bytes: self.file_bytes, zeroed: 0 })
+        Ok(SpareInProgress { file, path, number, bytes: self.file_bytes, zeroed: 0 })
     }
 
-    fn advance(&mut self, mut making: Making<D::File>) -> Result<(), DiskError> {
+    fn advance(&mut self, mut making: SpareInProgress<D::File>) -> Result<(), DiskError> {
         let piece = making.bytes.saturating_sub(making.zeroed).min(STEP);
         making.file.write_zeros_at(making.zeroed, usize::try_from(piece).unwrap_or(BLOCK))?;
         making.file.sync_data()?;

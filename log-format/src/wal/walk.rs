@@ -71,7 +71,7 @@ pub(crate) fn walk<D: Disk>(
         if matches!(walk.ending, Ending::Corrupt(_)) {
             break;
         }
-        walk.go_on(open(disk, directory, sequence, access)?)?;
+        walk.next_file(open(disk, directory, sequence, access)?)?;
     }
     Ok(walk)
 }
@@ -144,7 +144,7 @@ impl<F: DiskFile> Walk<F> {
     }
 
     /// Continues with the next file. Its existence proves that the previous file was complete.
-    fn go_on(&mut self, opened: Opened<F>) -> Result<(), RecoverError> {
+    fn next_file(&mut self, opened: Opened<F>) -> Result<(), RecoverError> {
         let expected = WalSequence::new(self.tail.header.sequence.get().saturating_add(1));
         let header = match opened.header {
             Ok(header) if opened.sequence == expected => header,
@@ -267,8 +267,8 @@ impl<F: DiskFile> Walk<F> {
     ) -> bool {
         let contents = match contents {
             Ok(contents) if contents.entries.is_empty() || self.index.took(header.first) => contents,
-            Ok(_) => return self.nonsense(header, Evidence::Gap { first: header.first }),
-            Err(error) => return self.nonsense(header, error.into()),
+            Ok(_) => return self.reject_contents(header, Evidence::Gap { first: header.first }),
+            Err(error) => return self.reject_contents(header, error.into()),
         };
         if !contents.entries.is_empty() {
             let span = Span {
@@ -289,7 +289,7 @@ impl<F: DiskFile> Walk<F> {
         true
     }
 
-    fn nonsense(&mut self, header: &BatchHeader, evidence: Evidence) -> bool {
+    fn reject_contents(&mut self, header: &BatchHeader, evidence: Evidence) -> bool {
         let mut damage = self.damage(evidence);
         damage.entries = range(header);
         self.ending = Ending::Corrupt(Box::new(damage));

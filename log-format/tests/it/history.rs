@@ -187,7 +187,7 @@ fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
     let (mut host, seal) = with_old_routine();
     chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
     host.record(RetentionCut { chapter: seal.chapter, last: seal.last.index, by: Actor::System }.into());
-    chapter::thin(&*host.disk, data(), seal.chapter).unwrap();
+    chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
     let problems = host.verify().problems;
     assert!(matches!(problems[..], [Problem::ErasedUnordered { .. }]), "{problems:?}");
     host.record(OldEventsExpire { by: Actor::System }.into());
@@ -204,9 +204,9 @@ fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
     {
         let (host, seal) = with_old_routine();
         host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
-        chapter::thin(&*host.disk, data(), seal.chapter).unwrap_err();
+        chapter::prune(&*host.disk, data(), seal.chapter).unwrap_err();
         chapter::verify(&*host.disk, data(), &seal).unwrap();
-        chapter::thin(&*host.disk, data(), seal.chapter).unwrap();
+        chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
         assert_eq!(chapter::verify(&*host.disk, data(), &seal).unwrap().erased, 37, "{operation:?} {after}");
     }
 }
@@ -262,7 +262,7 @@ fn a_problem_that_disappears_on_the_second_look_is_no_damage() {
             host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
             let report = host.verify();
             assert!(report.is_sound(), "{operation:?} {after}: {:?}", report.problems);
-            host.disk.mend();
+            host.disk.clear_faults();
         }
     }
 }

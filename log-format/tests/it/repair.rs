@@ -7,7 +7,7 @@ use std::sync::Arc;
 use log_format::disk::{Disk, MemoryDisk};
 use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
 use log_format::recover::RecoverError;
-use log_format::repair::{self, Members, Need, RepairError, RepairOrder};
+use log_format::repair::{self, Members, RepairInput, RepairError, RepairRequest};
 use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{
@@ -76,7 +76,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
     let (file, at) = log.place_of(|bytes| bytes[64..68] == 1_u32.to_le_bytes() && bytes[48..56] == [0; 8]);
     log.disk.flip_bit(&file, (at + 110) * 8);
     let order = log.find().expect("an order");
-    let Need::Records(need) = order.need else { panic!("{order:?}") };
+    let RepairInput::Records(need) = order.need else { panic!("{order:?}") };
     assert_eq!((need.entries, need.members, need.count), (None, Members::Possible, 1));
     let apply =
         |members: &[ConfState]| repair::apply(&*log.disk, data(), &identity(), &order, (&[], members));
@@ -94,7 +94,7 @@ fn other_entries_are_refused_and_nothing_is_written() {
     let order = log.find().expect("an order");
     let writes = log.disk.writes();
     let good = log.peer.entries(LogIndex::new(3), LogIndex::new(4), u64::MAX).expect("the peer's entries");
-    let apply = |order: &RepairOrder, entries: &[LogEntry]| {
+    let apply = |order: &RepairRequest, entries: &[LogEntry]| {
         repair::apply(&*log.disk, data(), &identity(), order, (entries, &[]))
     };
     let mut other = good.clone();
@@ -128,7 +128,7 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     let log = Log::new();
     log.disk.overwrite(&log.files[1], 0, &[0xaa; 96]);
     let order = log.find().expect("an order");
-    assert_eq!(order.need, Need::Nothing);
+    assert_eq!(order.need, RepairInput::Nothing);
     log.apply(&order).expect("repair the log");
     log.check_whole();
 }
@@ -291,17 +291,17 @@ impl Log {
         outcome
     }
 
-    fn find(&self) -> Option<RepairOrder> {
+    fn find(&self) -> Option<RepairRequest> {
         repair::find(&*self.disk, data(), &identity()).expect("an order or none")
     }
 
     /// Repairs with what the peer has.
-    fn apply(&self, order: &RepairOrder) -> Result<(), RepairError> {
+    fn apply(&self, order: &RepairRequest) -> Result<(), RepairError> {
         let entries = match order.need {
-            Need::Records(need) => need.entries.map_or(Vec::new(), |(first, last)| {
+            RepairInput::Records(need) => need.entries.map_or(Vec::new(), |(first, last)| {
                 self.peer.entries(first, last.next(), u64::MAX).expect("the peer's entries")
             }),
-            Need::Nothing => Vec::new(),
+            RepairInput::Nothing => Vec::new(),
         };
         repair::apply(&*self.disk, data(), &identity(), order, (&entries, &[members(9)]))
     }

@@ -247,7 +247,7 @@ fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known
     // Read ahead with what is behind it, and then alone.
     let unreadable = |disk: &Arc<MemoryDisk>, times| {
         let file = &files(disk)[1];
-        assert!(disk.spoil(file, 0, Defect::Unreadable { times }));
+        assert!(disk.inject_defect(file, 0, Defect::Unreadable { times }));
     };
     unreadable(&disk, 2);
     let (spool, found) = open(&disk);
@@ -277,7 +277,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
         Spool::open(Arc::clone(disk), Path::new(DATA), setup).unwrap().0
     };
     let spoil = |disk: &Arc<MemoryDisk>, file: usize, sector: usize, defect: Defect| {
-        assert!(disk.spoil(&files(disk)[file], sector, defect));
+        assert!(disk.inject_defect(&files(disk)[file], sector, defect));
     };
     let disk = Arc::new(MemoryDisk::new());
     disk.create_dir(Path::new(DATA)).unwrap();

@@ -79,7 +79,7 @@ impl Defects {
 impl MemoryDisk {
     /// Damages a sector of a file until it is rewritten, without counting as an operation. Returns
     /// whether the file has such a sector.
-    pub fn spoil(&self, path: &Path, sector: usize, defect: Defect) -> bool {
+    pub fn inject_defect(&self, path: &Path, sector: usize, defect: Defect) -> bool {
         let mut state = self.state();
         let Some(inode) = state.names.get(path).copied() else { return false };
         let is_there = state.inodes.get(&inode).is_some_and(|inode| sector * SECTOR < inode.seen.len());

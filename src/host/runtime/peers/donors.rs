@@ -6,7 +6,7 @@ use anyhow::Context;
 use config::Config;
 use consensus::rt::bulk::BulkClient;
 use log_format::ids::{HostId, LogIndex};
-use log_format::repair::RecordsNeed;
+use log_format::repair::NeededRecords;
 use log_format::wal::{ConfState, LogEntry, WalIdentity};
 use node::seal::fetch::Donor;
 use tokio::runtime::Runtime;
@@ -53,7 +53,7 @@ async fn fetch(mut client: BulkClient, mut next: LogIndex, last: LogIndex) -> an
 }
 
 impl Donors for PeerDonors<'_> {
-    fn ask(&mut self, need: RecordsNeed) -> Box<dyn Iterator<Item = Fetched> + '_> {
+    fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
         let members = vec![self.first_members.clone()];
         let Some(range) = need.entries else { return Box::new(std::iter::empty()) };
         let this = &*self;

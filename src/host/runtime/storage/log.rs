@@ -19,7 +19,7 @@ use consensus::core::Restored;
 use log_format::disk::{Disk, Operation, StdDisk};
 use log_format::ids::Incarnation;
 use log_format::recover::{REMEDY, RecoverError};
-use log_format::repair::{self, Need, RecordsNeed, RepairError, RepairOrder};
+use log_format::repair::{self, RepairInput, NeededRecords, RepairError, RepairRequest};
 use log_format::wal::{ConfState, LogEntry, Recovered, TailEnd, Wal, WalIdentity, WalSetup};
 
 use super::data_dir::DataDirectory;
@@ -42,7 +42,7 @@ pub(crate) struct Fetched {
 /// Sources for the records of a damaged batch.
 pub(crate) trait Donors {
     /// Asks one host after the other, until an answer restores the same bytes.
-    fn ask(&mut self, need: RecordsNeed) -> Box<dyn Iterator<Item = Fetched> + '_>;
+    fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_>;
 }
 
 /// Opens the log of a data directory, or creates it with these members and a new incarnation.
@@ -115,8 +115,8 @@ fn repair(data: &Path, identity: &WalIdentity, donors: &mut dyn Donors) -> anyho
             return Ok(());
         };
         match order.need {
-            Need::Nothing => repair::apply(&StdDisk, data, identity, &order, (&[], &[]))?,
-            Need::Records(need) => repair_records(data, identity, &order, need, donors)?,
+            RepairInput::Nothing => repair::apply(&StdDisk, data, identity, &order, (&[], &[]))?,
+            RepairInput::Records(need) => repair_records(data, identity, &order, need, donors)?,
         }
         tracing::warn!(damage = %order.damage, "repaired the log");
     }
@@ -126,8 +126,8 @@ fn repair(data: &Path, identity: &WalIdentity, donors: &mut dyn Donors) -> anyho
 fn repair_records(
     data: &Path,
     identity: &WalIdentity,
-    order: &RepairOrder,
-    need: RecordsNeed,
+    order: &RepairRequest,
+    need: NeededRecords,
     donors: &mut dyn Donors,
 ) -> anyhow::Result<()> {
     // A batch that holds only members can be restored without other hosts.
@@ -160,7 +160,7 @@ mod tests {
     struct Peer(Vec<Vec<LogEntry>>);
 
     impl Donors for Peer {
-        fn ask(&mut self, _: RecordsNeed) -> Box<dyn Iterator<Item = Fetched> + '_> {
+        fn ask(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
             Box::new(self.0.drain(..).map(|entries| Fetched { entries, members: Vec::new() }))
         }
     }

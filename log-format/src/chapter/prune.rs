@@ -20,18 +20,18 @@ const CONTROL: Part = Part::Class(Class::Control);
 
 /// Does that for all chapters up to and including one. Repeating it is harmless, and completes what
 /// a crash has interrupted. A damaged chapter is skipped, and reported at the end.
-pub fn thin<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), ChapterError> {
+pub fn prune<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), ChapterError> {
     let mut damage = None;
     for seal in super::seals(disk, data)?.iter().take_while(|seal| seal.chapter <= upto) {
-        match thin_one(disk, data, seal) {
+        match prune_one(disk, data, seal) {
             Err(error) if error.is_damage() => drop(damage.get_or_insert(error)),
-            thinned => thinned?,
+            pruned => pruned?,
         }
     }
     damage.map_or(Ok(()), Err)
 }
 
-fn thin_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
+fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
     if is_awaited(disk, data, seal.chapter)? {
         return Ok(());
     }
@@ -40,7 +40,7 @@ fn thin_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterEr
         (Sidecar::read(disk, &directory, seal.chapter)?, new_name(&directory, CONTROL.file_name()));
     if !sidecar.is_erased(CONTROL) {
         let mut reader = ChapterReader::open_without_attacks(disk, data, seal)?;
-        let mut writer = Thinner { file: FrameWriter::create(disk, &directory, CONTROL)?, run: Vec::new() };
+        let mut writer = Pruner { file: FrameWriter::create(disk, &directory, CONTROL)?, run: Vec::new() };
         let failed = |error| disk_error(error, &directory);
         while let Some(split) = reader.next_split()? {
             writer.push(&split).map_err(failed)?;
@@ -64,13 +64,13 @@ fn thin_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterEr
     Ok(())
 }
 
-struct Thinner<F: DiskFile> {
+struct Pruner<F: DiskFile> {
     file: FrameWriter<F>,
     /// The erased events behind the last whole one: at most two subtrees of each height.
     run: Vec<Subtree>,
 }
 
-impl<F: DiskFile> Thinner<F> {
+impl<F: DiskFile> Pruner<F> {
     fn push(&mut self, split: &Split) -> std::io::Result<()> {
         let events = Split::events(&split.record).unwrap_or_default();
         let own = events.iter().zip(&split.payloads).filter(|(event, _)| event.class == Class::Control);
