@@ -8,8 +8,8 @@ use crate::{Fence, RunConfig};
 
 /// Who else could run a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub enum Tenure {
+#[serde(rename = "Tenure", deny_unknown_fields)]
+pub enum Exclusivity {
     /// It is this host's, and no other host or site has its data.
     Sole,
     /// It is this host's, and another one may have taken it over.
@@ -28,7 +28,8 @@ pub struct Startable {
     /// Its settings, with its pool on this host.
     pub definition: RunConfig,
     /// Who else could run it.
-    pub tenure: Tenure,
+    #[serde(rename = "tenure")]
+    pub exclusivity: Exclusivity,
 }
 
 /// A request about servers that start without the cluster.
@@ -64,7 +65,8 @@ pub struct AloneResult {
     /// The server's name.
     pub name: String,
     /// Who else could run it.
-    pub tenure: Tenure,
+    #[serde(rename = "tenure")]
+    pub exclusivity: Exclusivity,
     /// Why it does not run here.
     pub problem: Option<Problem>,
 }

@@ -77,7 +77,7 @@ impl ArchiveSession {
 /// All of it is untrusted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Arrival {
+pub struct ImportResult {
     /// One line for each change.
     pub changes: Vec<String>,
     /// The machine's first IPv4 address.
@@ -88,7 +88,7 @@ pub struct Arrival {
     pub memory_bytes: Option<u64>,
 }
 
-impl Arrival {
+impl ImportResult {
     /// What a server that has moved in has in place of a template's name.
     pub const ORIGIN: &str = "(moved in)";
 }

@@ -82,7 +82,7 @@ pub struct ReportHead {
 
 /// What has held a server up so far. What cannot be read is 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Strain {
+pub struct ResourcePressure {
     /// Microseconds at its limit of processors.
     pub throttled: u64,
     /// Microseconds of waiting for a processor.
@@ -109,5 +109,6 @@ pub struct ServerAudio {
     /// Its RTCP reports in both directions.
     pub reports: Vec<(StreamId, ReportHead)>,
     /// Read only while it has streams.
-    pub strain: Option<Strain>,
+    #[serde(rename = "strain")]
+    pub pressure: Option<ResourcePressure>,
 }

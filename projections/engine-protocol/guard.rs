@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{Mac, Opening, Outside, PortRange};
+use log_format::event::{Mac, ReachRule, OutsideAddress, PortRange};
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,7 @@ pub struct Guard {
     /// The MAC addresses of their cards, from which guests derive further addresses of IPv6.
     pub macs: Vec<Mac>,
     /// The own address of each server with forwards, and these.
-    pub forwards: Vec<(IpAddr, Outside)>,
+    pub forwards: Vec<(IpAddr, OutsideAddress)>,
 }
 
 /// A network of guests.
@@ -42,5 +42,5 @@ pub struct GuardedNetwork {
     /// Whether its guests get the address of their host.
     pub has_nat: bool,
     /// What is open to them.
-    pub reaches: Vec<Opening>,
+    pub reaches: Vec<ReachRule>,
 }

@@ -40,8 +40,8 @@ use log_format::ids::{Epoch, HostId, ImageId, JobId, RecoveryPointId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-pub use self::alone::{AloneRequest, AloneResult, Startable, Tenure};
-pub use self::archives::{ArchiveRequest, ArchiveSession, Arrival, StoredCopy, StoredServer, ServerSource};
+pub use self::alone::{AloneRequest, AloneResult, Startable, Exclusivity};
+pub use self::archives::{ArchiveRequest, ArchiveSession, ImportResult, StoredCopy, StoredServer, ServerSource};
 pub use self::ceph_files::{CephConfigError, check_ceph_pool, read_ceph_files};
 pub use self::figures::{BusiestProcesses, Counters};
 pub use self::guard::{Guard, GuardedNetwork};
@@ -53,11 +53,11 @@ pub use self::manifest::{Manifest, ManifestAddress, ManifestCard};
 pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
 pub use self::neighbours::AddressProbe;
 pub use self::repository::{
-    DAMAGE_PREFIX, RepositoryAccess, RepositoryCare, RepositoryFindings, RepositoryRequest,
+    DAMAGE_PREFIX, RepositoryAccess, RepositoryMaintenance, RepositoryFindings, RepositoryRequest,
     RepositorySecrets, RepositorySession, StoredBackup,
 };
 pub use self::routing::{
-    Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, Outside, Routing,
+    Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, OutsideAddress, Routing,
     RoutingReport, TunnelledNetwork, is_hook_name, tunnel_address, tunnel_number,
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, PrerequisiteSentence, Recognised};
@@ -66,8 +66,8 @@ pub use self::shared::{Attachment, OrphanedImage, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::tolls::{EndingRequest, HookedCall, TollOrders};
 pub use self::liveness::{
-    HealthProbe, Connection, DamagedFile, Ending, EndingCause, Fill, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
-    Pause, PoolFault, PoolFlaw, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, SnapshotTrouble, Liveness,
+    HealthProbe, Connection, DamagedFile, RunExit, ExitCause, LimitUsage, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
+    PauseReason, PoolFault, PoolFlaw, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, SnapshotTrouble, Liveness,
 };
 pub use self::wake::{DeadConnection, HiddenResets};
 
@@ -201,7 +201,7 @@ pub struct RunConfig {
     pub test_call: Option<Box<TestCallOrder>>,
     /// The address and the ports at which the outside reaches the server, if it has forwards.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub outside: Option<Box<Outside>>,
+    pub outside: Option<Box<OutsideAddress>>,
 }
 
 impl RunConfig {
@@ -231,7 +231,7 @@ impl RunConfig {
 /// What a target host must have before a virtual server is stopped in order to move there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Needs {
+pub struct TargetRequirements {
     /// The virtual server that is to run on the host.
     pub vps: VpsId,
     /// The server's settings. The engine, the pool and the bridges that they name must be usable.
@@ -305,7 +305,8 @@ pub enum EngineRequest {
     /// disk with the files beside it. Answered by [`EngineResponse::Bytes`].
     MeasureVolume(VpsId),
     /// Fails with the reason if this host could not start a virtual server. It changes nothing.
-    Check(Needs),
+    #[serde(rename = "Check")]
+    CheckRequirements(TargetRequirements),
     /// Makes a pool, and answers with the new [`EngineResponse::Survey`].
     MakePool {
         /// The name of the new pool.
@@ -431,7 +432,7 @@ pub enum EngineRequest {
 impl EngineRequest {
     /// The virtual server whose snapshots this request reads or adds to, if any.
     pub const fn snapshot_owner(&self) -> Option<VpsId> {
-        if let Self::Check(Needs { vps, .. })
+        if let Self::CheckRequirements(TargetRequirements { vps, .. })
         | Self::Snapshot(Fence { vps, .. }, _)
         | Self::ReplaceVolume { fence: Fence { vps, .. }, .. }
         | Self::MakeVolume { contents: Contents::Point { of: vps, .. }, .. } = self
@@ -544,7 +545,8 @@ pub enum EngineResponse {
     /// The server is running, in this state.
     Started(Running),
     /// The server has stayed up in [`EngineRequest::TestBoot`].
-    Tried {
+    #[serde(rename = "Tried")]
+    TestBooted {
         /// Whether the server has passed its check, if only from nearby.
         answers_sip: bool,
     },

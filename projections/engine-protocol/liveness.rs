@@ -25,9 +25,9 @@ pub struct ServerLiveness {
     /// The time since this run began, also by a reboot from inside; `None` without a process.
     pub run_millis: Option<u64>,
     /// Why the server is paused, if it is. The freeze for a snapshot is no pause.
-    pub pause: Option<Pause>,
+    pub pause: Option<PauseReason>,
     /// The last ten endings, oldest first. A stop or a wipe clears them.
-    pub endings: Vec<Ending>,
+    pub endings: Vec<RunExit>,
     /// The number of all endings since the last stop.
     pub ending_count: u32,
     /// The last five lines before the last ending. They come from the guest, so they are untrusted.
@@ -58,9 +58,9 @@ pub struct Gauges {
     /// Whether it is on the network, as far as its own port shows.
     pub connection: Option<Connection>,
     /// The bytes in a container's volume.
-    pub disk: Option<Fill>,
+    pub disk: Option<LimitUsage>,
     /// A container's processes and threads.
-    pub processes: Option<Fill>,
+    pub processes: Option<LimitUsage>,
     /// What its last snapshot has left to mend; `None` also if there is nothing.
     #[serde(default)]
     pub snapshot: Option<SnapshotTrouble>,
@@ -98,14 +98,14 @@ pub enum Connection {
 
 /// How much of a limit is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fill {
+pub struct LimitUsage {
     /// What is used.
     pub used: u64,
     /// The limit.
     pub limit: u64,
 }
 
-impl Fill {
+impl LimitUsage {
     /// Whether at least this share of the limit is used.
     pub fn reaches(self, percent: u8) -> bool {
         u128::from(self.limit) * u128::from(percent) <= u128::from(self.used) * 100
@@ -114,7 +114,7 @@ impl Fill {
 
 /// Why a server that has its processes does not run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Pause {
+pub enum PauseReason {
     /// A write to a machine's disk has failed.
     PoolFull,
     /// A container was frozen, or a machine was paused for another reason.
@@ -123,18 +123,18 @@ pub enum Pause {
 
 /// An end of a run that was not asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ending {
+pub struct RunExit {
     /// The time since the run ended.
     pub ago_millis: u64,
     /// How long the run lasted.
     pub ran_millis: u64,
     /// Why it ended.
-    pub cause: EndingCause,
+    pub cause: ExitCause,
 }
 
 /// What ended a container's first process, or QEMU.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EndingCause {
+pub enum ExitCause {
     /// The kernel killed it for lack of memory.
     OutOfMemory,
     /// It exited with this code. A guest that powers itself off has the code 0.
@@ -147,7 +147,7 @@ pub enum EndingCause {
     Unknown,
 }
 
-impl fmt::Display for EndingCause {
+impl fmt::Display for ExitCause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::OutOfMemory => out.write_str("killed for lack of memory"),
@@ -290,8 +290,8 @@ impl crate::EngineResponse {
     pub const fn of_health_check(reply: HealthCheckResult) -> Self {
         match reply {
             HealthCheckResult::Answered => Self::Reached,
-            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => Self::Tried { answers_sip: true },
-            HealthCheckResult::Silent | HealthCheckResult::Unknown => Self::Tried { answers_sip: false },
+            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => Self::TestBooted { answers_sip: true },
+            HealthCheckResult::Silent | HealthCheckResult::Unknown => Self::TestBooted { answers_sip: false },
         }
     }
 }

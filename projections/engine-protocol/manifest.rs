@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, Outside, OwnRules,
+    BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, OutsideAddress, OwnRules,
     Reachability, TrunkPrefixes, VpsOption, VpsSpec,
 };
 use log_format::ids::{ClusterId, RecoveryPointId, VpsId};
@@ -61,7 +61,7 @@ pub struct Manifest {
     pub options: Vec<VpsOption>,
     /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outside: Option<Outside>,
+    pub outside: Option<OutsideAddress>,
     /// The options about the numbers that it may call, apart for the same reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolls: Vec<VpsOption>,

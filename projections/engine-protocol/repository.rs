@@ -43,8 +43,8 @@ pub enum RepositoryRequest {
         /// Whether the repository is made if there is none.
         may_create: bool,
         /// What else is done, and what is left out.
-        #[serde(default, skip_serializing_if = "is_default")]
-        care: RepositoryCare,
+        #[serde(rename = "care", default, skip_serializing_if = "is_default")]
+        maintenance: RepositoryMaintenance,
     },
     /// Stores a snapshot as the backup that the manifest names, unless the repository has that
     /// backup. Answered by [`crate::EngineResponse::Bytes`] with the size of its files.
@@ -95,7 +95,7 @@ pub enum RepositoryRequest {
 /// How a repository is tidied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct RepositoryCare {
+pub struct RepositoryMaintenance {
     /// Whether nothing but locks may be removed, which also rules a repair out.
     pub keeps_all: bool,
     /// Whether it is checked.

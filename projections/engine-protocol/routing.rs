@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
-pub use log_format::event::Outside;
+pub use log_format::event::OutsideAddress;
 use log_format::event::{HostEncryption, Lane, PortRange, Protocol, TunnelKey};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
@@ -122,7 +122,7 @@ pub struct ForwardedServer {
     /// Its own address.
     pub address: IpAddr,
     /// Its outside address and its forwards.
-    pub outside: Outside,
+    pub outside: OutsideAddress,
     /// The host to which the outside address leads.
     pub holder: HostId,
     /// Whether that is an address of the host itself.

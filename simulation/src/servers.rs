@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::envelope::Envelope;
-use log_format::event::{Absence, Output, Problem};
+use log_format::event::{LeaseAbsence, Output, Problem};
 use log_format::ids::{HostId, JobId, LogIndex, VpsId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
@@ -121,7 +121,7 @@ pub(crate) enum Request {
     /// A majority is to confirm its state; answered by [`Site::confirmed`] with this time.
     Confirm(Duration),
     /// Its process has stopped in order, and is to end now; after a shutdown with its machine.
-    End(Absence),
+    End(LeaseAbsence),
 }
 
 /// The cluster during one step.
@@ -271,8 +271,8 @@ impl Site {
                 self.kill_service(*host, context.now + down);
             }
             if self.prng.chance(4) {
-                let long = Absence::Stopped(LONG_LEASE_SECONDS);
-                let absence = if self.prng.chance(300) { Absence::ShutDown } else { long };
+                let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
+                let absence = if self.prng.chance(300) { LeaseAbsence::ShutDown } else { long };
                 self.stop_in_order(*host, absence, context.now);
             }
             if let Some(vps) =

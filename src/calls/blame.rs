@@ -166,7 +166,7 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     // Its source may be a leg that was not joined, as in a conference, or lie outside a capture.
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers));
-    if (may_have_other_source && !is_proven) || (is_alone && call.strain.is_none()) {
+    if (may_have_other_source && !is_proven) || (is_alone && call.pressure.is_none()) {
         return (Blame::Unknown, figures(call, Code::LeavesBad, trace));
     }
     (
@@ -195,14 +195,14 @@ fn explains(arrived: Degradation, left: Degradation) -> bool {
 }
 
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
-    let (strain, millis) = (call.strain?, call.active.since(call.began).as_millis() as u64);
+    let (pressure, millis) = (call.pressure?, call.active.since(call.began).as_millis() as u64);
     let time = |micros: u64, percent| Some(micros / 1_000).filter(|own| millis * percent < own * 100);
     let causes = [
-        (ServerStrain::Throttling, time(strain.throttled, THROTTLED_PERCENT)),
-        (ServerStrain::FullBuffers, Some(strain.buffer_drops).filter(|drops| 0 < *drops)),
-        (ServerStrain::MemoryPressure, time(strain.memory_pressure, WAITING_PERCENT)),
-        (ServerStrain::Steal, time(strain.steal, WAITING_PERCENT)),
-        (ServerStrain::CpuPressure, time(strain.cpu_pressure, WAITING_PERCENT)),
+        (ServerStrain::Throttling, time(pressure.throttled, THROTTLED_PERCENT)),
+        (ServerStrain::FullBuffers, Some(pressure.buffer_drops).filter(|drops| 0 < *drops)),
+        (ServerStrain::MemoryPressure, time(pressure.memory_pressure, WAITING_PERCENT)),
+        (ServerStrain::Steal, time(pressure.steal, WAITING_PERCENT)),
+        (ServerStrain::CpuPressure, time(pressure.cpu_pressure, WAITING_PERCENT)),
     ];
     causes.into_iter().find_map(|(cause, amount)| Some((cause, amount?)))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::compute::{
     AudioStream, CallEnder, CallFailure, CallFailureCode, CallFindingCode, CallLeg, CallRecord, CallState,
 };
-use engine_protocol::audio::Strain;
+use engine_protocol::audio::ResourcePressure;
 use log_format::time::Timestamp;
 use sensors::signalling::{Signal, Transport};
 
@@ -36,7 +36,7 @@ pub(crate) struct Call {
     /// Its last message or audio.
     pub(crate) active: Timestamp,
     /// What has held the server up while it had audio; `None` if that is not known.
-    pub(crate) strain: Option<Strain>,
+    pub(crate) pressure: Option<ResourcePressure>,
     /// Whether audio of the system's other calls has arrived bad meanwhile.
     pub(crate) has_troubled_neighbours: bool,
     /// Whether the store has a first record of it.
@@ -58,7 +58,7 @@ impl Call {
             to: first.to.clone(),
             legs: Vec::new(),
             active: first.hop.at,
-            strain: None,
+            pressure: None,
             has_troubled_neighbours: false,
             is_announced: false,
             is_bypassed: false,

@@ -187,7 +187,7 @@ pub(crate) trait Guest: Send + Sync {
     fn memory_bytes(&self) -> Option<u64>;
 
     /// What has held the server up so far.
-    fn strain(&self) -> Option<engine_protocol::audio::Strain>;
+    fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure>;
 
     /// Lets the other servers go first, for the rest of this run.
     fn lower_priority(&self);

@@ -33,7 +33,7 @@ mod service;
 pub mod session;
 mod spawn;
 pub mod stores;
-mod strain;
+mod pressure;
 pub mod streams;
 pub mod supervisor;
 mod user;

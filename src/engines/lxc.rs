@@ -360,9 +360,9 @@ impl Guest for Container {
         self.cgroups()?.memory_bytes()
     }
 
-    fn strain(&self) -> Option<engine_protocol::audio::Strain> {
+    fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure> {
         let (cgroups, init) = (self.cgroups()?, self.init()?);
-        Some(crate::strain::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
+        Some(crate::pressure::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
     }
 
     fn lower_priority(&self) {

@@ -40,7 +40,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use engine_protocol::audio::Strain;
+use engine_protocol::audio::ResourcePressure;
 use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, VpsOption, VpsSpec};
@@ -65,7 +65,7 @@ use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::program::{self, first_missing_program};
 use crate::stores::{CephDisk, DISK, DiskOrder, VolumeStore};
 use crate::volume::{INITRD, KERNEL};
-use crate::{background, strain};
+use crate::{background, pressure};
 
 pub(crate) const PROGRAM: &str = "qemu-system-x86_64";
 const PID_FILE: &str = "qemu.pid";
@@ -505,8 +505,8 @@ impl Guest for Machine {
         self.process.resident_bytes()
     }
 
-    fn strain(&self) -> Option<Strain> {
-        Some(strain::of_machine(&jail::cgroup(&self.place)))
+    fn pressure(&self) -> Option<ResourcePressure> {
+        Some(pressure::of_machine(&jail::cgroup(&self.place)))
     }
 
     fn lower_priority(&self) {

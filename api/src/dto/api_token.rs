@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api_types::access::{self, PostApiToken, TokenUse};
-use log_format::event::Narrowing;
+use log_format::event::TokenRestrictions;
 use log_format::time::Timestamp;
 use projections::decide::{ApiToken, User, short_name};
 
@@ -14,12 +14,12 @@ use crate::error::ApiError;
 /// The longest life of a token that has an end: a hundred years.
 const MOST_SECONDS: u64 = 36_525 * 86_400;
 
-pub(crate) fn narrowing(posted: &PostApiToken, now: Timestamp) -> Result<Narrowing, ApiError> {
+pub(crate) fn restrictions(posted: &PostApiToken, now: Timestamp) -> Result<TokenRestrictions, ApiError> {
     if let Some(seconds) = posted.seconds.filter(|seconds| !(1..=MOST_SECONDS).contains(seconds)) {
         let advice = format!("{seconds} is not between 1 and {MOST_SECONDS}; leave it out for no end");
         return Err(ApiError::invalid_field("seconds", advice));
     }
-    Ok(Narrowing {
+    Ok(TokenRestrictions {
         is_read_only: posted.read_only,
         partitions: posted.partitions.iter().map(|name| short_name(name)).collect(),
         networks: posted
@@ -32,7 +32,7 @@ pub(crate) fn narrowing(posted: &PostApiToken, now: Timestamp) -> Result<Narrowi
 }
 
 pub(crate) fn token(token: &ApiToken, owner: &User) -> access::ApiToken {
-    let Narrowing { is_read_only, partitions, networks, until } = &token.narrowing;
+    let TokenRestrictions { is_read_only, partitions, networks, until } = &token.restrictions;
     access::ApiToken {
         id: token.id.to_string(),
         name: token.name.clone(),

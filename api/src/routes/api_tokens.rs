@@ -80,9 +80,9 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     let posted: PostApiToken = call.json().await?;
     let (write, ports) = (call.write()?, &call.app.ports);
     let (id, token) = api_token::draw_token(write.id, &ports.random)?;
-    let (hash, narrowing) = (api_token::hash(&token), dto::api_token::narrowing(&posted, ports.reads.now())?);
+    let (hash, restrictions) = (api_token::hash(&token), dto::api_token::restrictions(&posted, ports.reads.now())?);
     let name = posted.name.trim().to_owned();
-    let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, narrowing };
+    let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, restrictions };
     let index = write.submit(ports, CommandBody::account(created)).await.map_err(with_limit)?;
     let views = ports.reads.views();
     let stored = views.accounts.token(id).filter(|stored| stored.hash == hash).ok_or_else(|| {

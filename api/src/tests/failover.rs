@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::{Method, StatusCode};
 use log_format::event::{
-    Absence, AlertsEnded, AlertsRaised, Condition, LeasePolicy, Output, Problem, ProblemCode, Step,
+    LeaseAbsence, AlertsEnded, AlertsRaised, Condition, LeasePolicy, Output, Problem, ProblemCode, Step,
 };
 use log_format::ids::HostId;
 use projections::alerts::Tracker;
@@ -404,7 +404,7 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
 #[tokio::test]
 async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
     let site = Site::start().await;
-    site.set_policy(B, LeasePolicy { absence: Some(Absence::Stopped(3_600)), ..UNPLUGS });
+    site.set_policy(B, LeasePolicy { absence: Some(LeaseAbsence::Stopped(3_600)), ..UNPLUGS });
     site.lose_host(0);
     assert!(text(&site.get("hosts").await["items"][1]["long_lease_until"]).contains("T01:00:00"));
     assert_eq!(site.get("hosts/pbx-b/servers").await["lease"]["state"], "stopped");

@@ -211,9 +211,9 @@ async fn every_route_admits_exactly_its_roles_within_their_partitions() {
             for via in [Via::Session, Via::Token, Via::ReadOnlyToken] {
                 let mut client = host.user(&format!("{via:?}@a.net"), name, &[partition]).await;
                 if via != Via::Session {
-                    let narrowing =
+                    let restrictions =
                         json!({ "partitions": [partition], "read_only": via == Via::ReadOnlyToken });
-                    client = host.token(&client, narrowing).await;
+                    client = host.token(&client, restrictions).await;
                 }
                 walk(&host, client, role, partition, via).await;
             }

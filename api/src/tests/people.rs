@@ -86,9 +86,9 @@ impl Host {
     }
 
     /// A client with a new token of this user.
-    pub(super) async fn token(&self, owner: &Client, mut narrowing: Value) -> Client {
-        narrowing["name"] = json!("script");
-        let created = owner.post("/api/v1/me/tokens", &narrowing).await.ok();
+    pub(super) async fn token(&self, owner: &Client, mut restrictions: Value) -> Client {
+        restrictions["name"] = json!("script");
+        let created = owner.post("/api/v1/me/tokens", &restrictions).await.ok();
         self.client().with("authorization", &format!("Bearer {}", created["token"].as_str().unwrap()))
     }
 }

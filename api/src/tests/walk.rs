@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Arrival, Manifest};
+use engine_protocol::{ImportResult, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
 use log_format::ids::{RecoveryPointId, VpsId};
@@ -261,7 +261,7 @@ impl Scene {
             // The import of a root itself would wait for the hosts before it answers.
             "export of a server that has moved in" => {
                 let mut manifest = manifest_of(&self.site.host, "bare");
-                manifest["origin"] = json!(Arrival::ORIGIN);
+                manifest["origin"] = json!(ImportResult::ORIGIN);
                 archive(Manifest::FILE, &manifest)
             }
             "root" => archive("etc/hosts", &json!({})),

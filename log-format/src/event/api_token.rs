@@ -40,7 +40,8 @@ impl fmt::Display for ApiTokenId {
 
 /// How a token has fewer rights than its owner. The default narrows nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Narrowing {
+#[serde(rename = "Narrowing")]
+pub struct TokenRestrictions {
     /// Whether it may change nothing.
     pub is_read_only: bool,
     /// The partitions in which it works; empty: all of the owner's.
@@ -51,7 +52,7 @@ pub struct Narrowing {
     pub until: Option<Timestamp>,
 }
 
-impl Narrowing {
+impl TokenRestrictions {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { is_read_only, partitions, networks, until } = self;
         out.word("read_only", is_read_only);
@@ -75,16 +76,17 @@ pub struct ApiTokenCreated {
     /// SHA-256 of the whole token.
     pub hash: [u8; 32],
     /// Its limits.
-    pub narrowing: Narrowing,
+    #[serde(rename = "narrowing")]
+    pub restrictions: TokenRestrictions,
 }
 
 impl ApiTokenCreated {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, token, name, hash: _, narrowing } = self;
+        let Self { user, token, name, hash: _, restrictions } = self;
         user.list_fields(out);
         out.word("token", token);
         out.string("token_name", name);
-        narrowing.list_fields(out);
+        restrictions.list_fields(out);
     }
 }
 

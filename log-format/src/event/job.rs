@@ -384,7 +384,8 @@ pub enum Output {
     Lapsed,
     /// Whether the server answered SIP, if only from nearby: in a test boot, or in service just
     /// before its snapshot or its move.
-    Tried(bool),
+    #[serde(rename = "Tried")]
+    TestBooted(bool),
     /// The image is unpacked. The number is the size of its files in bytes.
     Unpacked(u64),
     /// The job's deadline came before a moment without a call.
@@ -412,7 +413,7 @@ pub enum Output {
 impl Output {
     /// Whether the step's server has passed its check, if only from nearby.
     pub const fn has_answered(&self) -> bool {
-        matches!(self, Self::Tried(true) | Self::Reached)
+        matches!(self, Self::TestBooted(true) | Self::Reached)
     }
 }
 
@@ -440,7 +441,7 @@ impl JobStepDone {
             }
             Output::Stopped(stop) => stop.list_fields(out),
             Output::Lapsed => out.word("lapsed", true),
-            Output::Tried(answers_sip) => out.word("answers_sip", answers_sip),
+            Output::TestBooted(answers_sip) => out.word("answers_sip", answers_sip),
             Output::Unpacked(bytes) | Output::UnpackedExport(bytes) | Output::Uploaded(bytes) => {
                 out.word("bytes", bytes)
             }

@@ -8,7 +8,8 @@ use crate::ids::{HostId, VpsId};
 
 /// Why a host renews no leases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Absence {
+#[serde(rename = "Absence")]
+pub enum LeaseAbsence {
     /// Palisade has stopped in order, and the host's servers run on under a lease of so many
     /// seconds.
     Stopped(u32),
@@ -25,7 +26,7 @@ pub struct LeasePolicy {
     /// Whether the host's kernel unplugs a server when its lease ends.
     pub unplugs: bool,
     /// Why the host renews no leases; `None`: it renews them.
-    pub absence: Option<Absence>,
+    pub absence: Option<LeaseAbsence>,
 }
 
 /// A host has set the terms of its leases.
@@ -46,8 +47,8 @@ impl LeasePolicySet {
         out.word("unplugs", unplugs);
         match absence {
             None => out.word("state", "running"),
-            Some(Absence::ShutDown) => out.word("state", "shut_down"),
-            Some(Absence::Stopped(seconds)) => {
+            Some(LeaseAbsence::ShutDown) => out.word("state", "shut_down"),
+            Some(LeaseAbsence::Stopped(seconds)) => {
                 out.word("state", "stopped");
                 out.word("long_lease_seconds", seconds);
             }

@@ -112,7 +112,7 @@ pub use partition::*;
 pub use point::*;
 pub use port_filter::*;
 pub use reach::*;
-pub use reachability::{Forwards, Outside, Reachability, ReachabilityLost};
+pub use reachability::{Forwards, OutsideAddress, Reachability, ReachabilityLost};
 pub use repository::*;
 pub use role::*;
 pub use routine::*;

@@ -281,16 +281,17 @@ pub struct MessageFailed {
     /// The attempt.
     pub attempt: Attempt,
     /// Whether the failure affects this message or the whole queue.
-    pub setback: FailureScope,
+    #[serde(rename = "setback")]
+    pub scope: FailureScope,
     /// Why the attempt failed; often the receiving server's own error message.
     pub reason: Text,
 }
 
 impl MessageFailed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { attempt, setback, reason } = self;
+        let Self { attempt, scope, reason } = self;
         attempt.list_fields(out);
-        out.word("setback", setback.name());
+        out.word("setback", scope.name());
         out.text("reason", reason);
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::named::named;
-use super::{Fields, Mac, Opening, Subject};
+use super::{Fields, Mac, ReachRule, Subject};
 
 named! {
     /// What happens to a packet that a server sends with an address that is not its own.
@@ -157,7 +157,7 @@ impl Filtered {
             Self::Address(address) | Self::ClosedNetwork(address) => Some(address.to_string()),
             Self::PeerPort(port) | Self::ConsolePort(port) => Some(port.to_string()),
             Self::Host(address, port) | Self::PrivateNetwork(address, port) => {
-                Some(Opening::of(address, port).to_string())
+                Some(ReachRule::of(address, port).to_string())
             }
             Self::DhcpAnswer | Self::RouterAdvertisement | Self::OtherProtocol => None,
         }

@@ -35,14 +35,15 @@ pub enum OpenPorts {
 
 /// Something that is closed to servers unless their network opens it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Opening {
+#[serde(rename = "Opening")]
+pub struct ReachRule {
     /// Where it leads.
     pub target: OpenTarget,
     /// What it lets through.
     pub ports: OpenPorts,
 }
 
-impl Opening {
+impl ReachRule {
     /// The most openings of one network.
     pub const MAX: usize = 64;
 
@@ -76,7 +77,7 @@ impl Opening {
     }
 }
 
-impl Display for Opening {
+impl Display for ReachRule {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         let target = match self.target {
             OpenTarget::Hosts => "hosts".to_owned(),
@@ -99,12 +100,12 @@ impl Display for Opening {
     "name an address, a range, hosts or private, with :PORT or :calls for less than all ports, as in \
      192.168.1.0/24, hosts:9100 or [fd00::5]:calls"
 )]
-pub struct ParseOpeningError;
+pub struct ParseReachRuleError;
 
-impl FromStr for Opening {
-    type Err = ParseOpeningError;
+impl FromStr for ReachRule {
+    type Err = ParseReachRuleError;
 
-    fn from_str(text: &str) -> Result<Self, ParseOpeningError> {
+    fn from_str(text: &str) -> Result<Self, ParseReachRuleError> {
         let text = text.trim().to_ascii_lowercase();
         let (target, ports) = match text.rsplit_once(':') {
             Some((target, ports)) if target.ends_with(']') || !target.contains(':') => (target, Some(ports)),
@@ -118,14 +119,14 @@ impl FromStr for Opening {
                 let range =
                     bare.parse::<IpNet>().ok().or_else(|| bare.parse::<IpAddr>().ok().map(IpNet::from));
                 // 192.168.1.5/24 could mean the machine or its network.
-                OpenTarget::Range(range.filter(|range| range.trunc() == *range).ok_or(ParseOpeningError)?)
+                OpenTarget::Range(range.filter(|range| range.trunc() == *range).ok_or(ParseReachRuleError)?)
             }
         };
         let ports = match ports {
             None => OpenPorts::All,
             Some("calls") => OpenPorts::Calls,
             Some(port) => {
-                OpenPorts::One(port.parse().ok().filter(|port| *port != 0).ok_or(ParseOpeningError)?)
+                OpenPorts::One(port.parse().ok().filter(|port| *port != 0).ok_or(ParseReachRuleError)?)
             }
         };
         Ok(Self { target, ports })
@@ -138,7 +139,7 @@ pub struct NetworkReachSet {
     /// The network's name.
     pub name: String,
     /// All that is open from now on, sorted.
-    pub reaches: Vec<Opening>,
+    pub reaches: Vec<ReachRule>,
 }
 
 impl NetworkReachSet {
@@ -178,15 +179,15 @@ mod tests {
     fn an_opening_is_read_as_it_is_written() {
         let same = ["hosts", "private:calls", "10.0.0.0/8", "10.0.0.5:22", "fd00::5", "[fd00::/64]:calls"];
         for text in same {
-            assert_eq!(text.parse::<Opening>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<ReachRule>().unwrap().to_string(), text);
         }
         for (typed, written) in
             [(" Hosts:9100 ", "hosts:9100"), ("10.0.0.5/32", "10.0.0.5"), ("[::5]", "::5")]
         {
-            assert_eq!(typed.parse::<Opening>().unwrap().to_string(), written);
+            assert_eq!(typed.parse::<ReachRule>().unwrap().to_string(), written);
         }
         for wrong in ["", "host", "hosts:", "hosts:0", "hosts:65536", "10.0.0.5/24", ":22", "10.0.0.5:ssh"] {
-            assert_eq!(wrong.parse::<Opening>(), Err(ParseOpeningError), "{wrong}");
+            assert_eq!(wrong.parse::<ReachRule>(), Err(ParseReachRuleError), "{wrong}");
         }
     }
 }

@@ -10,14 +10,15 @@ use crate::ids::HostId;
 
 /// The address at which a server is reached through forwards.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Outside {
+#[serde(rename = "Outside")]
+pub struct OutsideAddress {
     /// The address.
     pub address: IpAddr,
     /// The forwards, sorted.
     pub forwards: Vec<Forward>,
 }
 
-impl fmt::Display for Outside {
+impl fmt::Display for OutsideAddress {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let all = Vec::from_iter(self.forwards.iter().map(Forward::to_string));
         write!(out, "{} at {}", all.join(", "), self.address)
@@ -28,7 +29,7 @@ impl fmt::Display for Outside {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Forwards {
     /// Their address and ports.
-    pub outside: Outside,
+    pub outside: OutsideAddress,
     /// The host whose own address that is; `None`: it follows its servers.
     pub host: Option<HostId>,
 }
@@ -57,13 +58,13 @@ impl Reachability {
     }
 
     /// The outside address with its forwards.
-    pub fn outside(&self) -> Option<&Outside> {
+    pub fn outside(&self) -> Option<&OutsideAddress> {
         self.forwards.as_ref().map(|own| &own.outside)
     }
 
     /// Keeps the forwards for which `stays` is true, given their address.
     pub fn retain_forwards(&mut self, mut stays: impl FnMut(IpAddr, &Forward) -> bool) {
-        self.forwards.take_if(|Forwards { outside: Outside { address, forwards }, .. }| {
+        self.forwards.take_if(|Forwards { outside: OutsideAddress { address, forwards }, .. }| {
             forwards.retain(|own| stays(*address, own));
             forwards.is_empty()
         });
@@ -72,7 +73,7 @@ impl Reachability {
 
 impl fmt::Display for Reachability {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = self.outside().map(Outside::to_string).into_iter().chain(self.names.iter().cloned());
+        let parts = self.outside().map(OutsideAddress::to_string).into_iter().chain(self.names.iter().cloned());
         out.write_str(&Vec::from_iter(parts).join(", "))
     }
 }
@@ -109,7 +110,7 @@ pub struct ReachabilityLost {
 impl ReachabilityLost {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.string("forwards", &self.lost.outside().map(Outside::to_string).unwrap_or_default());
+        out.string("forwards", &self.lost.outside().map(OutsideAddress::to_string).unwrap_or_default());
         out.strings("names", &self.lost.names);
     }
 }

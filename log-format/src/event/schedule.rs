@@ -298,14 +298,15 @@ impl ScheduleRemoved {
 
 /// Why a scheduled run was skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Skip {
+#[serde(rename = "Skip")]
+pub enum SkipReason {
     /// The run before has not ended.
     StillRunning,
     /// The run's time was missed, and the next run is due soon.
     TooLate,
 }
 
-impl Skip {
+impl SkipReason {
     /// The name in API, console and command line.
     pub const fn name(self) -> &'static str {
         match self {
@@ -328,7 +329,7 @@ pub struct RunClaimed {
     /// How many earlier run times were missed because the cluster had no leader.
     pub missed: u32,
     /// Why the run is skipped; `None`: it runs.
-    pub skip: Option<Skip>,
+    pub skip: Option<SkipReason>,
     /// The virtual servers that the run copies, in order.
     pub servers: Vec<VpsId>,
 }
@@ -340,7 +341,7 @@ impl RunClaimed {
         out.string("schedule", schedule);
         out.list("slot", slot.iter());
         out.word("missed", missed);
-        out.list("skipped", skip.map(Skip::name).iter());
+        out.list("skipped", skip.map(SkipReason::name).iter());
         out.word("servers", servers.len());
     }
 }

@@ -39,7 +39,8 @@ impl UpdateDefined {
 
 /// What a server served before an update, and so has to serve afterwards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Serving {
+#[serde(rename = "Serving")]
+pub struct ServiceBeforeUpdate {
     /// Whether it passed its check.
     pub answers: bool,
     /// Its registered trunks.
@@ -58,7 +59,7 @@ pub struct CommandRun {
     /// The end of what it has printed, encrypted; `None`: nothing, or it could not be kept.
     pub output: Option<Sealed>,
     /// What the server served before.
-    pub before: Serving,
+    pub before: ServiceBeforeUpdate,
     /// When the server first missed its check meanwhile, by its host's clock.
     pub silent_at: Option<Timestamp>,
 }

@@ -6,7 +6,7 @@ use crate::decide::{HostState, Vps};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
 use crate::read::moment;
 use crate::times::DAY;
-use log_format::event::{Absence, Alert, EnforcementMode, SubjectKind, TestOutcome};
+use log_format::event::{LeaseAbsence, Alert, EnforcementMode, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -87,8 +87,8 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     );
     let alert = match (shown.compute.leases_of(host.id).policy.absence, long_lease) {
         (None, _) => alert("", look),
-        (Some(Absence::ShutDown), _) => alert(", since it was shut down", "start the host"),
-        (Some(Absence::Stopped(_)), until) => {
+        (Some(LeaseAbsence::ShutDown), _) => alert(", since it was shut down", "start the host"),
+        (Some(LeaseAbsence::Stopped(_)), until) => {
             let text = ", since Palisade was stopped there";
             match until.filter(|until| shown.now < *until) {
                 // No server is affected yet, so no customer sees this alert.

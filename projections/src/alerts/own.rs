@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Connection, Fill, Gauges, MemoryKills, Pause, PoolFault, PoolLiveness, SnapshotTrouble};
+use engine_protocol::{Connection, LimitUsage, Gauges, MemoryKills, PauseReason, PoolFault, PoolLiveness, SnapshotTrouble};
 use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, VpsOption};
 use log_format::ids::{HostId, VpsId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
@@ -62,7 +62,7 @@ pub struct ServerFacts {
     /// Whether it serves; `None` if the engine service does not tell.
     pub condition: Option<ServerCondition>,
     /// Why it is paused.
-    pub pause: Option<Pause>,
+    pub pause: Option<PauseReason>,
     /// What has last ended it.
     pub last_ending: String,
     /// Whether it has passed its check since it last missed one.
@@ -350,7 +350,7 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Heal
             );
             about.alert(AlertKind::ServerSilent, &text, &remedy)
         }
-        ServerCondition::Paused if facts.pause == Some(Pause::PoolFull) => {
+        ServerCondition::Paused if facts.pause == Some(PauseReason::PoolFull) => {
             let text = format!("{name} is paused, since its pool {} is full", vps.place.pool);
             let remedy = "it resumes once the pool has space: delete snapshots, or move another VM";
             about.alert(AlertKind::ServerPaused, &text, remedy)
@@ -445,7 +445,7 @@ fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
 
 fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, findings: &mut Findings) {
     let (name, log) = (about.name(), &shown.views.mail.alerts);
-    let mut judge = |fill: Option<(Fill, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
+    let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
         match fill {
             Some(fill) => findings.add_limit(log, fill, near, at),
@@ -456,7 +456,7 @@ fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, f
     let size = VpsOption::disk_bytes(&vps.profile.options).copied();
     let disk = gauges.disk.map(|fill| {
         let is_full = fill.limit.saturating_sub(fill.used) < MIN_ROOM_BYTES;
-        (Fill { limit: size.unwrap_or(u64::MAX), ..fill }, is_full)
+        (LimitUsage { limit: size.unwrap_or(u64::MAX), ..fill }, is_full)
     });
     let texts = [
         (AlertKind::ServerDiskNearlyFull, "its disk is nearly full"),

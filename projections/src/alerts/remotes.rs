@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::tracker::AT_LIMIT_PERCENT;
 use super::{About, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{RepositoryState, SiteState, Vps};
-use engine_protocol::Fill;
+use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
 
@@ -67,7 +67,7 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
 fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Findings) {
     let name = &state.site.name;
     let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else { return };
-    let fill = Fill { used: shown.compute.bytes_of_source(name), limit };
+    let fill = LimitUsage { used: shown.compute.bytes_of_source(name), limit };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
     let alert = |kind| {
         let how = if kind == kinds.1 {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use engine_protocol::Fill;
+use engine_protocol::LimitUsage;
 use log_format::event::Alert;
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -50,7 +50,7 @@ impl Findings {
     pub(super) fn add_limit(
         &mut self,
         log: &Alerts,
-        (fill, is_at_limit): (Fill, bool),
+        (fill, is_at_limit): (LimitUsage, bool),
         warning: Alert,
         alert: Alert,
     ) {

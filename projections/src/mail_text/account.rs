@@ -52,8 +52,8 @@ impl Writer<'_> {
         let mail =
             self.token_mail("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
         let until =
-            created.narrowing.until.map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
-        let rights = if created.narrowing.is_read_only { "read only" } else { "read and write" };
+            created.restrictions.until.map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
+        let rights = if created.restrictions.is_read_only { "read only" } else { "read and write" };
         self.with_caller(mail.fact("Rights", rights).fact("Expires", until), entry).note(
             "If this was not you, revoke the token now, change your password, and tell an administrator.",
         )

@@ -5,7 +5,7 @@ use std::time::Duration;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
     AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
-    Event, Evidence, MissingOffice, Narrowing, OutageCause, OutageEnded, Person, PhonesBack, Rule, Sanction,
+    Event, Evidence, MissingOffice, TokenRestrictions, OutageCause, OutageEnded, Person, PhonesBack, Rule, Sanction,
     Scope, ServerOutage, Subject, SubjectKind, Text, TotpRemoved,
 };
 use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, VpsId};
@@ -79,8 +79,8 @@ impl Writer<'_> {
             "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
             "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {
-                let (name, narrowing) = (token_name.to_owned(), Narrowing::default());
-                of_account(ApiTokenCreated { user, token, name, hash: [0; 32], narrowing }.into())?
+                let (name, restrictions) = (token_name.to_owned(), TokenRestrictions::default());
+                of_account(ApiTokenCreated { user, token, name, hash: [0; 32], restrictions }.into())?
             }
             "token-ends" => self.token_ends((token, token_name), now.after(72 * HOUR), now),
             "login-details" => self.login(&user, Some("example"), now),

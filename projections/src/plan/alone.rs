@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use engine_protocol::{Fence, RunConfig, Startable, Tenure};
+use engine_protocol::{Fence, RunConfig, Startable, Exclusivity};
 use log_format::event::{BackupExclusion, JobKind, OwnRules, Step, VpsSpec};
 use log_format::ids::HostId;
 
@@ -20,19 +20,19 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     let in_doubt = BTreeSet::from_iter(compute.open_jobs().filter(is_in_doubt).filter_map(Job::vps));
     let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|own| compute.sent_to(&own.site.name)));
     let entry = |vps: &Vps| {
-        let (pool, tenure) = if vps.place.host == host {
+        let (pool, exclusivity) = if vps.place.host == host {
             let is_copied = compute.is_leased(vps) || at_sites.contains(&vps.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
-            (&vps.place.pool, if is_copied { Tenure::Replicated } else { Tenure::Sole })
+            (&vps.place.pool, if is_copied { Exclusivity::Replicated } else { Exclusivity::Sole })
         } else {
             let point = compute.replicas(vps).rfind(|point| point.place.host == host)?;
             (!compute.is_shared(&vps.place) && !compute.is_outdated(point)).then_some(())?;
-            (&point.place.pool, Tenure::Standby(vps.place.host, point.id))
+            (&point.place.pool, Exclusivity::Standby(vps.place.host, point.id))
         };
         let fence = Fence { vps: vps.id, epoch: vps.epoch };
         let is_wanted = vps.is_on && compute.taken_over_by(vps.id).is_none() && !in_doubt.contains(&vps.id);
-        is_wanted.then(|| Startable { fence, definition: run_config(compute, &vps.profile, pool), tenure })
+        is_wanted.then(|| Startable { fence, definition: run_config(compute, &vps.profile, pool), exclusivity })
     };
     compute.servers().filter_map(entry).collect()
 }
@@ -40,7 +40,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 /// The report about a server that a person has started on a host from a recovery point; `None`:
 /// the log knows of that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
-    let (Tenure::Standby(holder, _), vps) = (started.tenure, started.fence.vps) else { return None };
+    let (Exclusivity::Standby(holder, _), vps) = (started.exclusivity, started.fence.vps) else { return None };
     let pool = started.definition.pool.clone();
     let ran = match compute.vps(vps) {
         Some(_) => FencingReport::RanAlone { vps, pool, holder },

@@ -1,6 +1,6 @@
 //! What a host asks a server: in a health check, before a snapshot, and in a restore test.
 
-use engine_protocol::{Arrival, HealthProbe, EngineRequest, NicConfig, RunConfig};
+use engine_protocol::{ImportResult, HealthProbe, EngineRequest, NicConfig, RunConfig};
 use ipnet::IpNet;
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, VpsSpec};
 
@@ -37,7 +37,7 @@ pub(super) fn test_boot(compute: &Compute, job: &Job) -> Option<EngineRequest> {
     let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| job.profile.clone())?;
     let mut definition = test_boot_config(compute, &profile, &job.at.pool);
     definition.expects_sip =
-        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == Arrival::ORIGIN;
+        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == ImportResult::ORIGIN;
     let check = compute.health_check_of_copy(job.vps()?, &profile);
     definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
     Some(EngineRequest::TestBoot(restore_test_copy_fence(job), definition))

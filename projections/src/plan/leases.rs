@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
-use log_format::event::{Absence, FenceStage, LeasePolicy, LeasesWaived, Problem, ProblemCode};
+use log_format::event::{LeaseAbsence, FenceStage, LeasePolicy, LeasesWaived, Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 
@@ -87,7 +87,7 @@ enum Purpose {
 /// A stop of the process in order.
 #[derive(Debug, Clone)]
 struct Leaving {
-    absence: Absence,
+    absence: LeaseAbsence,
     /// The terms that its report replaces, and when that report was first made.
     reported: Option<(Timestamp, Duration)>,
     failed_attempts: u8,
@@ -175,7 +175,7 @@ impl Leases {
     }
 
     /// Begins a stop of the process in order.
-    pub(super) fn leave(&mut self, absence: Absence) {
+    pub(super) fn leave(&mut self, absence: LeaseAbsence) {
         self.leaving = Some(Leaving {
             absence,
             reported: None,
@@ -281,12 +281,12 @@ impl Leases {
         }
         self.spent.retain(|id, spent| at.compute.vps(*id).is_some_and(|vps| vps.waived_at == Some(*spent)));
         self.report_absence(at, effects);
-        if known.policy.absence != Some(Absence::ShutDown) && self.absence() != Some(Absence::ShutDown) {
+        if known.policy.absence != Some(LeaseAbsence::ShutDown) && self.absence() != Some(LeaseAbsence::ShutDown) {
             self.renew(at, asked, effects);
         }
     }
 
-    fn absence(&self) -> Option<Absence> {
+    fn absence(&self) -> Option<LeaseAbsence> {
         self.leaving.as_ref().map(|leaving| leaving.absence)
     }
 
@@ -300,14 +300,14 @@ impl Leases {
         let absence = match &mut self.leaving {
             Some(leaving) if !is_inherited => {
                 // An older engine service could let a late request bring the long lease back.
-                if let Absence::Stopped(long) = &mut leaving.absence {
+                if let LeaseAbsence::Stopped(long) = &mut leaving.absence {
                     *long = if self.unplugs.is_some() { seconds.max(*long) } else { seconds };
                 }
                 leaving.reported =
                     leaving.reported.filter(|(replaced, _)| *replaced == since).or(Some((since, at.now)));
                 Some(leaving.absence)
             }
-            _ if policy.absence == Some(Absence::ShutDown) => None,
+            _ if policy.absence == Some(LeaseAbsence::ShutDown) => None,
             _ if is_inherited => policy.absence,
             _ => return,
         };
@@ -372,7 +372,7 @@ impl Leases {
         let Lists { mut renewed, waived: released, .. } = self.lists(at);
         renewed.retain(|(id, _)| promises::is_promised(at.compute, (self.host, *id), promised));
         let has_news = !renewed.is_empty() || !released.is_empty();
-        if self.inherited.is_some() && has_news && self.absence() != Some(Absence::ShutDown) {
+        if self.inherited.is_some() && has_news && self.absence() != Some(LeaseAbsence::ShutDown) {
             let until = asked + Duration::from_secs(seconds.into());
             let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
             let grant = LeaseGrant { until_millis, renewed, released, ..LeaseGrant::default() };
@@ -394,14 +394,14 @@ impl Leases {
         };
         match (reported, leaving.absence) {
             (Some(_), _) if Some(at.now) < leaving.next_grant => {}
-            (Some((_, asked)), Absence::Stopped(seconds)) => {
+            (Some((_, asked)), LeaseAbsence::Stopped(seconds)) => {
                 let grant = lists().into_grant(asked, seconds);
                 self.send(at, grant, Purpose::Last, effects);
             }
             (None, _) if self.has_policy(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
                 return false;
             }
-            (Some(_), Absence::ShutDown) | (None, _) => self.end_leaving(),
+            (Some(_), LeaseAbsence::ShutDown) | (None, _) => self.end_leaving(),
         }
         true
     }

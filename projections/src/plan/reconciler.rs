@@ -10,7 +10,7 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, Running};
-use log_format::event::{Absence, Condition, Problem, ProblemCode, Step};
+use log_format::event::{LeaseAbsence, Condition, Problem, ProblemCode, Step};
 use log_format::ids::{HostId, VpsId};
 
 use super::batches::{Batches, LONGEST_WAIT};
@@ -148,7 +148,7 @@ impl Reconciler {
     }
 
     /// Tells the cluster why the process stops. It may end once [`Leases::has_left`] holds.
-    pub fn leave(&mut self, absence: Absence) {
+    pub fn leave(&mut self, absence: LeaseAbsence) {
         self.stop();
         self.leases.leave(absence);
     }

@@ -86,7 +86,7 @@ fn repository_request(manifests: Manifests<'_>, job: &Job) -> Option<RepositoryR
     if step == Step::Tidy {
         let state = compute.repository(job.repository.as_ref()?)?;
         let expired = state.expired.keys().copied().collect();
-        Some(RepositoryRequest::Tidy { expired, may_create: !state.is_open, care: compute.care_of(state) })
+        Some(RepositoryRequest::Tidy { expired, may_create: !state.is_open, maintenance: compute.maintenance_of(state) })
     } else if step == Step::Upload {
         let manifest = Box::new(manifests.of_copy(job)?);
         Some(RepositoryRequest::Upload {

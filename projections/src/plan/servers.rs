@@ -13,7 +13,7 @@ use super::checks::{probed_snapshot, test_boot};
 use super::shared;
 use crate::decide::{Compute, HOUSEKEEPING, Job, Report, Routine, RoutineResult, Run, ScheduleState, Vps};
 use engine_protocol::{
-    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, Needs,
+    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, Fence, GuestSetup, MigrationRequest, TargetRequirements,
     NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
 };
 
@@ -126,8 +126,8 @@ impl PlannedAction {
             ActionKey::Step(..) => self.report_step(answer.map(|answer| {
                 if let EngineResponse::Stopped(Some(stop)) = answer {
                     Output::Stopped(stop)
-                } else if let EngineResponse::Tried { answers_sip } = answer {
-                    Output::Tried(answers_sip)
+                } else if let EngineResponse::TestBooted { answers_sip } = answer {
+                    Output::TestBooted(answers_sip)
                 } else if answer == EngineResponse::Reached {
                     Output::Reached
                 } else if let EngineResponse::Bytes(bytes) = answer {
@@ -484,7 +484,7 @@ fn action_for_step(compute: &Compute, job: &Job, step: Step) -> Option<Action> {
             return transfer_request(compute, job).map(Action::Transfer);
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
-            EngineRequest::Check(target_requirements(compute, job, vps()?))
+            EngineRequest::CheckRequirements(target_requirements(compute, job, vps()?))
         }
         (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, job, vps()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
@@ -568,8 +568,8 @@ pub fn live_move(compute: &Compute, job: &Job) -> Option<LiveMove> {
 
 /// What the host must have on which a job starts its server. A takeover goes on with too little
 /// memory, since the alternative may be no server at all.
-fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> Needs {
-    Needs {
+fn target_requirements(compute: &Compute, job: &Job, vps: &Vps) -> TargetRequirements {
+    TargetRequirements {
         vps: vps.id,
         definition: run_config(compute, &vps.profile, &job.work.target().unwrap_or(&job.at).pool),
         point: job.source_point().or(job.output_of(Step::SecondSend).map(|_| job.second_point())),

@@ -2,7 +2,7 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    Absence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
+    LeaseAbsence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
     HostFault, ImageOffer, JobEnded, JobKind, JobOutcome, JobStarted, OutageEnded, PoolChange, PurgeCause,
     Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, VpsChanged,
     VpsEntered, ServerLocation,
@@ -438,10 +438,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         }
         ComputeEvent::LeasePolicySet(set) => match set.policy.absence {
             None => format!("{} renews its leases.", host(set.host)),
-            Some(Absence::Stopped(seconds)) => {
+            Some(LeaseAbsence::Stopped(seconds)) => {
                 format!("Palisade stops on {}, whose servers may run on for {seconds} s.", host(set.host))
             }
-            Some(Absence::ShutDown) => format!("{} has stopped its servers, and shuts down.", host(set.host)),
+            Some(LeaseAbsence::ShutDown) => format!("{} has stopped its servers, and shuts down.", host(set.host)),
         },
         ComputeEvent::LeasesWaived(waived) => {
             let servers = counted(waived.servers.len() as u64, "virtual server");

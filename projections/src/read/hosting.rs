@@ -5,7 +5,7 @@ mod words;
 
 use std::time::Duration;
 
-use log_format::event::{self, Absence, Destination, HostRole, SnapshotPurpose};
+use log_format::event::{self, LeaseAbsence, Destination, HostRole, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -44,7 +44,7 @@ impl<'a> Hosting<'a> {
     /// When the long lease ends that a host took when Palisade stopped there in order.
     pub fn long_lease_until(self, host: HostId) -> Option<Timestamp> {
         let leases = self.compute.leases_of(host);
-        matches!(leases.policy.absence, Some(Absence::Stopped(1..)))
+        matches!(leases.policy.absence, Some(LeaseAbsence::Stopped(1..)))
             .then(|| leases.since.after(leases.long_lease()))
     }
 

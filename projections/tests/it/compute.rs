@@ -221,7 +221,7 @@ impl Cluster {
     }
 
     /// Logs that a host's kernel unplugs servers after a lease of 20 s.
-    fn promise(&mut self, host: HostId, absence: Option<Absence>) -> Vec<Event> {
+    fn promise(&mut self, host: HostId, absence: Option<LeaseAbsence>) -> Vec<Event> {
         let policy = LeasePolicy { seconds: 20, unplugs: true, absence };
         self.report(host, Report::LeasePolicy(self.state().leases_of(host).since, policy))
     }

@@ -295,7 +295,7 @@ impl Engine {
             | EngineRequest::Points { .. }
             | EngineRequest::Measure { .. }
             | EngineRequest::MeasureVolume(_)
-            | EngineRequest::Check(_)
+            | EngineRequest::CheckRequirements(_)
             | EngineRequest::MakePool { .. }
             | EngineRequest::ChangePool(..)
             | EngineRequest::Capacity(_)
@@ -376,7 +376,7 @@ impl Engine {
             }
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
             EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
-            EngineRequest::Check(needs) => {
+            EngineRequest::CheckRequirements(needs) => {
                 let pool = &needs.definition.pool;
                 if let Some(point) = needs.point {
                     self.store(ceph, pool, needs.vps)?.snapshot(pool, needs.vps, point)?;
@@ -431,7 +431,7 @@ impl Engine {
             }
             EngineRequest::TestBoot(fence, _) => {
                 self.find(ceph, fence.vps)?.ok_or_else(missing)?;
-                return Ok(EngineResponse::Tried { answers_sip: true });
+                return Ok(EngineResponse::TestBooted { answers_sip: true });
             }
             EngineRequest::Stop(fence, grace_seconds) => {
                 self.record_found_volume(*fence);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
-use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, Serving, Step, Transfer};
+use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer};
 use log_format::ids::{HostId, JobId, VpsId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
@@ -138,7 +138,7 @@ impl Site {
             Action::RunCommand(job) | Action::AwaitService(job) => {
                 self.update(host, *job, flight, context).map(|result| planned.report_step(result))
             }
-            Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::Tried(true)))),
+            Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::TestBooted(true)))),
             Action::CheckHardware(_) | Action::AwaitArrival(_) => {
                 flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done)))
             }
@@ -185,7 +185,7 @@ impl Site {
         let exit_code = Some(u8::from(program == "false"));
         match (is_command, program) {
             (true, _) => {
-                let run = CommandRun { exit_code, output: None, before: Serving::default(), silent_at: None };
+                let run = CommandRun { exit_code, output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
                 let [.., last_byte] = id.get();
                 let is_unchanged =
                     program == "false" && last_byte.is_multiple_of(2) && state.knows_unchanged_updates();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use log_format::event::{Absence, BridgeState, Event, LEVEL, LevelRaised, Text};
+use log_format::event::{LeaseAbsence, BridgeState, Event, LEVEL, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
@@ -211,10 +211,10 @@ impl PlainCluster {
             Disruption::Pause => return host.down_until = host.down_until.max(until),
             Disruption::Stop | Disruption::ShutDown => {
                 host.absence = Some(absence);
-                let long = Absence::Stopped(LONG_LEASE_SECONDS);
+                let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
                 return self.site.stop_in_order(
                     id,
-                    if disruption == Disruption::Stop { long } else { Absence::ShutDown },
+                    if disruption == Disruption::Stop { long } else { LeaseAbsence::ShutDown },
                     self.now,
                 );
             }
@@ -273,7 +273,7 @@ impl PlainCluster {
                 let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
                 self.inject(
                     host,
-                    if absence == Absence::ShutDown { Disruption::PowerCut } else { Disruption::Process },
+                    if absence == LeaseAbsence::ShutDown { Disruption::PowerCut } else { Disruption::Process },
                     away,
                 );
                 continue;

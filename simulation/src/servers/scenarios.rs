@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Absence, Capacity, Destination, FailoverMode, LeasePolicy, Output, Schedule, Step, VpsOption,
+    LeaseAbsence, Capacity, Destination, FailoverMode, LeasePolicy, Output, Schedule, Step, VpsOption,
 };
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{ComputeCommand, IdleWork, NewVps, Report, Vps, VpsChange};
@@ -262,7 +262,7 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
     fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 30);
-    let late = Report::LeasePolicy(known.since, LeasePolicy { absence: Some(Absence::ShutDown), ..known.policy });
+    let late = Report::LeasePolicy(known.since, LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..known.policy });
     fixture.ask(ComputeCommand::Report(late))?;
     fixture.take_over(STANDBY)?;
     fixture.plain.settle()?;

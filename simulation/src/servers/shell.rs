@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use engine_protocol::EngineRequest;
-use log_format::event::{Absence, ProblemCode};
+use log_format::event::{LeaseAbsence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, ProbeVerdict, Report};
 use projections::plan::alone;
@@ -50,7 +50,7 @@ pub(super) struct Shell {
     /// Since when the log has lacked the engine's capabilities.
     capabilities_due: Option<Duration>,
     /// Why the process stops, and when it ends at the latest.
-    leaving: Option<(Absence, Duration)>,
+    leaving: Option<(LeaseAbsence, Duration)>,
     watch: Option<Watch>,
     /// The revision of the state whose servers the engine service may start alone.
     prepared: Option<u64>,
@@ -123,13 +123,13 @@ impl Site {
     }
 
     /// A process begins to stop in order. It asks for its own end with [`Request::End`].
-    pub(super) fn stop_in_order(&mut self, host: HostId, absence: Absence, now: Duration) {
+    pub(super) fn stop_in_order(&mut self, host: HostId, absence: LeaseAbsence, now: Duration) {
         let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host)) else {
             return;
         };
         let Some(reconciler) = shell.reconciler.as_mut().filter(|_| shell.leaving.is_none()) else { return };
         let absence =
-            if absence != Absence::ShutDown || engine.shut_down() { absence } else { Absence::Stopped(0) };
+            if absence != LeaseAbsence::ShutDown || engine.shut_down() { absence } else { LeaseAbsence::Stopped(0) };
         reconciler.leave(absence);
         shell.leaving = Some((absence, now + LEAVE_WITHIN));
     }

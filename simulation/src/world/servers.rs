@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consensus::core::{Role, Ticket};
-use log_format::event::Absence;
+use log_format::event::LeaseAbsence;
 use log_format::ids::{CommandId, HostId};
 use node::Input;
 use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Report};
@@ -73,7 +73,7 @@ impl World {
             }
             Request::End(absence) => {
                 let down = self.prng.up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
-                if absence == Absence::ShutDown {
+                if absence == LeaseAbsence::ShutDown {
                     self.site().into_iter().for_each(|site| site.cut_power(host));
                 }
                 self.crash(host, End::Killed, down);

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use api_types::compute::AudioState;
-use engine_protocol::audio::{ServerAudio, Strain, StreamCounts, StreamId};
+use engine_protocol::audio::{ServerAudio, ResourcePressure, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 
 use super::Ledger;
@@ -33,7 +33,7 @@ pub(super) struct Readings {
     at: Timestamp,
     /// The streams that have found their leg. The others count whole, once they have.
     counts: BTreeMap<StreamId, StreamCounts>,
-    strain: Option<Strain>,
+    pressure: Option<ResourcePressure>,
 }
 
 /// The legs by the ports in their SDP, and the addresses of the system.
@@ -147,16 +147,16 @@ impl Ledger {
 
     fn end_reading(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let since = std::mem::replace(&mut self.readings.at, now);
-        let strains = std::mem::replace(&mut self.readings.strain, audio.strain).zip(audio.strain);
+        let strains = std::mem::replace(&mut self.readings.pressure, audio.pressure).zip(audio.pressure);
         self.calls.values_mut().for_each(|call| extend_timelines(call, (since, now), addresses, !audio.is_partial));
         let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.leg_audio.arrives_troubled());
         let troubled = self.calls.values().filter(|call| is_troubled(call)).count();
         for call in self.calls.values_mut() {
             if call.legs.iter().any(|leg| leg.leg_audio.arriving.has_flowed || leg.leg_audio.leaving.has_flowed) {
                 call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
-                call.strain = strains
-                    .map(|(before, after)| grown(call.strain.unwrap_or_default(), before, after))
-                    .or(call.strain);
+                call.pressure = strains
+                    .map(|(before, after)| grown(call.pressure.unwrap_or_default(), before, after))
+                    .or(call.pressure);
             }
         }
     }
@@ -199,14 +199,14 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole:
     }
 }
 
-fn grown(sum: Strain, before: Strain, after: Strain) -> Strain {
-    let add = |of: fn(&Strain) -> u64| of(&sum).saturating_add(of(&after).saturating_sub(of(&before)));
-    Strain {
-        throttled: add(|strain| strain.throttled),
-        cpu_pressure: add(|strain| strain.cpu_pressure),
-        memory_pressure: add(|strain| strain.memory_pressure),
-        steal: add(|strain| strain.steal),
-        buffer_drops: add(|strain| strain.buffer_drops),
+fn grown(sum: ResourcePressure, before: ResourcePressure, after: ResourcePressure) -> ResourcePressure {
+    let add = |of: fn(&ResourcePressure) -> u64| of(&sum).saturating_add(of(&after).saturating_sub(of(&before)));
+    ResourcePressure {
+        throttled: add(|pressure| pressure.throttled),
+        cpu_pressure: add(|pressure| pressure.cpu_pressure),
+        memory_pressure: add(|pressure| pressure.memory_pressure),
+        steal: add(|pressure| pressure.steal),
+        buffer_drops: add(|pressure| pressure.buffer_drops),
     }
 }
 

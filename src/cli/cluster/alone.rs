@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
-use engine_protocol::{AloneRequest, AloneResult, EngineRequest, EngineResponse, Tenure};
+use engine_protocol::{AloneRequest, AloneResult, EngineRequest, EngineResponse, Exclusivity};
 use engines::Client;
 use log_format::event::ProblemCode;
 use serde::Serialize;
@@ -96,7 +96,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
 }
 
 const fn is_copy(result: &AloneResult) -> bool {
-    matches!(result.tenure, Tenure::Standby(..))
+    matches!(result.exclusivity, Exclusivity::Standby(..))
 }
 
 fn describe(result: &AloneResult) -> String {

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, WantedState};
 use clap::{Args, Subcommand};
-use engine_protocol::{Arrival, format_bytes};
+use engine_protocol::{ImportResult, format_bytes};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -317,7 +317,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
 
 fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(), Failure> {
     let vps = place::read_server(&arguments.host, name)?;
-    let is_on = vps.wanted == WantedState::Running && vps.template == Arrival::ORIGIN;
+    let is_on = vps.wanted == WantedState::Running && vps.template == ImportResult::ORIGIN;
     if is_on && arguments.switch_off && !arguments.dry_run {
         return switch_over::resume(arguments, &vps, old);
     }

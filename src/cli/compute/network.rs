@@ -4,7 +4,7 @@ use api_types::compute::{
     Encrypt, Fence, Follows, PatchTunnels, PatchVpsNetwork, PostVpsNetwork, Tunnel, Tunnels, VpsNetwork,
 };
 use clap::{ArgGroup, Args, Subcommand};
-use log_format::event::Opening;
+use log_format::event::ReachRule;
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
 use crate::ask::{Received, get};
@@ -90,7 +90,7 @@ pub enum Command {
         fence: Option<String>,
         /// Remove these entries of --reach
         #[arg(long, value_name = "A,B", value_delimiter = ',', group = "changes")]
-        stop_reaching: Vec<Opening>,
+        stop_reaching: Vec<ReachRule>,
         #[command(flatten)]
         policy: Box<Policy>,
     },
@@ -183,7 +183,7 @@ pub struct Policy {
     /// Also let the network's servers reach these hosts, or private networks through NAT: an
     /// address, a range, hosts or private, each alone or with :PORT or :calls
     #[arg(long, value_name = "A,B", value_delimiter = ',')]
-    reach: Vec<Opening>,
+    reach: Vec<ReachRule>,
     /// The hook that brings an address to its server's new host: the name of a program that root
     /// has put into /var/lib/palisade-engines/hooks on each host; '' for none
     #[arg(long, value_name = "PROGRAM")]
@@ -327,7 +327,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         give,
         open_to: open_to.unwrap_or_default(),
         reaches_console: reaches_console.unwrap_or_default(),
-        reaches: policy.reach.iter().map(Opening::to_string).collect(),
+        reaches: policy.reach.iter().map(ReachRule::to_string).collect(),
         offered_to: offered_to.unwrap_or_default(),
     };
     submit(host, "POST", "/networks", &form)?;
@@ -360,8 +360,8 @@ fn listed(host: &Host, name: &str) -> Option<VpsNetwork> {
 fn changed_reaches(
     host: &Host,
     name: &str,
-    opened: &[Opening],
-    closed: &[Opening],
+    opened: &[ReachRule],
+    closed: &[ReachRule],
 ) -> Result<Option<Vec<String>>, Failure> {
     if opened.is_empty() && closed.is_empty() {
         return Ok(None);
@@ -371,7 +371,7 @@ fn changed_reaches(
     let networks: Vec<VpsNetwork> = all_pages(host, "/networks", "")?;
     let network = networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name));
     let mut reaches = network.ok_or_else(unknown)?.reaches;
-    for opening in closed.iter().map(Opening::to_string) {
+    for opening in closed.iter().map(ReachRule::to_string) {
         if !reaches.contains(&opening) {
             return Err(Failure::Usage(format!(
                 "{opening} is not open; `palisade network show` says what is"
@@ -379,7 +379,7 @@ fn changed_reaches(
         }
         reaches.retain(|other| *other != opening);
     }
-    reaches.extend(opened.iter().map(Opening::to_string));
+    reaches.extend(opened.iter().map(ReachRule::to_string));
     Ok(Some(reaches))
 }
 

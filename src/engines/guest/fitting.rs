@@ -10,7 +10,7 @@ mod units;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use engine_protocol::Arrival;
+use engine_protocol::ImportResult;
 use log_format::event::{Mac, Problem};
 
 pub(crate) use self::adapted::{adapted_files, list_adapted_files};
@@ -51,7 +51,7 @@ pub(super) fn fit_image(files: &ConfigFiles) -> io::Result<()> {
 }
 
 /// Fits the files of a machine that moves in. It keeps its identity, time zone and name servers.
-pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
+pub(crate) fn fit_machine(volume: &Path) -> Result<ImportResult, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
     let mut fitting = Fitting { files: &managed.files, changes: Vec::new(), unlisted: 0 };
@@ -76,7 +76,7 @@ pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
         fitting.note(name_servers::FILE, "was a link, and gets the name servers of the network");
     }
     let arrival =
-        Arrival { changes: fitting.finish().failed_to(ACTION)?, address: found.address, ..Arrival::default() };
+        ImportResult { changes: fitting.finish().failed_to(ACTION)?, address: found.address, ..ImportResult::default() };
     let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
     if lacks_servers && !is_kept {
         managed.allow_replacing(&[name_servers::FILE]);
@@ -85,11 +85,11 @@ pub(crate) fn fit_machine(volume: &Path) -> Result<Arrival, Problem> {
 }
 
 /// Adds the address, MAC address and memory of a container of Proxmox. Sections are snapshots.
-fn with_proxmox_settings(arrival: Arrival, settings: &str) -> Arrival {
+fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult {
     let lines = settings.lines().take_while(|line| !line.starts_with('['));
     let value = |key: &str| lines.clone().find_map(|line| line.strip_prefix(key)).map(str::trim);
     let of_card = |key: &str| value("net0:")?.split(',').find_map(|part| part.strip_prefix(key));
-    Arrival {
+    ImportResult {
         address: of_card("ip=").and_then(|range| range.split('/').next()?.parse().ok()).or(arrival.address),
         mac: of_card("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
         memory_bytes: value("memory:")
@@ -209,12 +209,12 @@ mod tests {
     fn the_settings_of_proxmox_count_without_those_of_its_snapshots() {
         let settings =
             "memory: 2048\nnet0: name=eth0,hwaddr=BC:24:11:5E:7A:01,ip=192.0.2.25/24\n[old]\nmemory: 1\n";
-        let found = with_proxmox_settings(Arrival::default(), settings);
+        let found = with_proxmox_settings(ImportResult::default(), settings);
         assert_eq!((found.address, found.memory_bytes), ("192.0.2.25".parse().ok(), Some(2 << 30)));
         assert_eq!(found.mac, "bc:24:11:5e:7a:01".parse().ok());
         assert_eq!(
-            with_proxmox_settings(Arrival::default(), "net0: ip=dhcp\n[a]\nmemory: 1"),
-            Arrival::default()
+            with_proxmox_settings(ImportResult::default(), "net0: ip=dhcp\n[a]\nmemory: 1"),
+            ImportResult::default()
         );
     }
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use engine_protocol::session::MAX_BODY;
-use engine_protocol::{Arrival, Listed, Listing, MACHINE_ID_FILE};
+use engine_protocol::{ImportResult, Listed, Listing, MACHINE_ID_FILE};
 use log_format::event::Problem;
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 
@@ -105,7 +105,7 @@ impl Staged {
     }
 
     /// Makes the files those of the volume, in which no container may run.
-    pub(crate) fn apply(self, volume: &Path) -> Result<Arrival, Problem> {
+    pub(crate) fn apply(self, volume: &Path) -> Result<ImportResult, Problem> {
         let rootfs = volume.join(ROOTFS);
         // A pass of changes brings only some of the listed files again.
         let mut adapted = if self.removed.is_some() { guest::adapted_files(volume)? } else { Vec::new() };

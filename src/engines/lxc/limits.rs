@@ -9,7 +9,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use engine_protocol::Fill;
+use engine_protocol::LimitUsage;
 use log_format::event::Problem;
 
 use super::Container;
@@ -96,10 +96,10 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
 }
 
 /// The processes and threads of a running container, with their limit.
-pub(crate) fn processes(place: &InstanceDir) -> Option<Fill> {
+pub(crate) fn processes(place: &InstanceDir) -> Option<LimitUsage> {
     let container = Container::find(place)?;
     let pids = Cgroup::of(&container.cgroups()?, "pids").ok()?;
-    Some(Fill { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
+    Some(LimitUsage { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
 }
 
 /// Gives a running container its recorded limits.

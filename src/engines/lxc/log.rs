@@ -5,7 +5,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 
-use engine_protocol::EndingCause;
+use engine_protocol::ExitCause;
 
 use crate::records;
 
@@ -43,25 +43,25 @@ fn first_process_in(log: &str) -> Option<u32> {
 }
 
 /// How the first process with this PID has ended. The monitor must have ended too.
-pub(crate) fn cause_of_end(folder: &Path, id: u32) -> EndingCause {
+pub(crate) fn cause_of_end(folder: &Path, id: u32) -> ExitCause {
     // A monitor that ends in order removes its PID file.
     cause_in(&read(folder), id, !folder.join("pid").exists())
 }
 
-fn cause_in(log: &str, id: u32, is_complete: bool) -> EndingCause {
+fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
     let start = format!("Child <{id}> ended on ");
     let how = messages(log).rev().find_map(|(_, message)| message.strip_prefix(&start));
     let Some(how) = how else {
         // LXC does not log the exit code 0.
         let is_success = is_complete && first_process_in(log) == Some(id);
-        return if is_success { EndingCause::Exit(0) } else { EndingCause::Unknown };
+        return if is_success { ExitCause::Exit(0) } else { ExitCause::Unknown };
     };
     match how.rsplit_once('(').and_then(|(_, number)| number.strip_suffix(')')?.parse().ok()) {
-        Some(code) if how.starts_with("error") => EndingCause::Exit(code),
-        Some(SIGHUP) => EndingCause::Reboot,
-        Some(SIGINT) => EndingCause::Exit(0),
-        Some(signal) => EndingCause::Signal(signal),
-        None => EndingCause::Unknown,
+        Some(code) if how.starts_with("error") => ExitCause::Exit(code),
+        Some(SIGHUP) => ExitCause::Reboot,
+        Some(SIGINT) => ExitCause::Exit(0),
+        Some(signal) => ExitCause::Signal(signal),
+        None => ExitCause::Unknown,
     }
 }
 
@@ -83,10 +83,10 @@ mod tests {
             |message: &str| format!("lxc-start a 20261228040000.000 INFO     start - a.c:f:1 - {message}\n");
         let started = line("Started \"/sbin/a - b\" with pid \"40\"");
         let cause = |last: &str| cause_in(&(started.clone() + &line(last)), 40, true);
-        assert_eq!(cause("Child <40> ended on error (3)"), EndingCause::Exit(3));
-        assert_eq!(cause("Child <40> ended on signal Killed(9)"), EndingCause::Signal(9));
-        assert_eq!(cause("Child <40> ended on signal (2)"), EndingCause::Exit(0));
-        assert_eq!(cause("Child <39> ended on signal Hangup(1)"), EndingCause::Exit(0));
-        assert_eq!([cause_in(&started, 40, false), cause_in("", 40, true)], [EndingCause::Unknown; 2]);
+        assert_eq!(cause("Child <40> ended on error (3)"), ExitCause::Exit(3));
+        assert_eq!(cause("Child <40> ended on signal Killed(9)"), ExitCause::Signal(9));
+        assert_eq!(cause("Child <40> ended on signal (2)"), ExitCause::Exit(0));
+        assert_eq!(cause("Child <39> ended on signal Hangup(1)"), ExitCause::Exit(0));
+        assert_eq!([cause_in(&started, 40, false), cause_in("", 40, true)], [ExitCause::Unknown; 2]);
     }
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use engine_protocol::{FilterReport, Guard, with_usual_sip_ports};
-use log_format::event::{Filtered, Opening, PacketsFiltered, Problem, Protocol};
+use log_format::event::{Filtered, ReachRule, PacketsFiltered, Problem, Protocol};
 use log_format::ids::VpsId;
 
 use super::nftables::{self, Family};
@@ -151,7 +151,7 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
     BTreeSet::from_iter(connections).into_iter().take(MAX_IN_USE).collect()
 }
 
-fn openings(guard: &Guard) -> Vec<&[Opening]> {
+fn openings(guard: &Guard) -> Vec<&[ReachRule]> {
     let all = guard.networks.iter().map(|network| network.reaches.as_slice());
     all.filter(|reaches| !reaches.is_empty()).collect()
 }

@@ -1,6 +1,6 @@
 //! Lists a repository, and removes what has expired. The list needs no right to write.
 
-use engine_protocol::{RepositoryCare, RepositoryFindings, StoredBackup};
+use engine_protocol::{RepositoryMaintenance, RepositoryFindings, StoredBackup};
 use log_format::event::{Integrity, Problem};
 use log_format::ids::RecoveryPointId;
 
@@ -19,7 +19,7 @@ impl Repository<'_> {
         &self,
         expired: &[RecoveryPointId],
         may_create: bool,
-        care: RepositoryCare,
+        maintenance: RepositoryMaintenance,
     ) -> Result<(Vec<StoredBackup>, RepositoryFindings), Problem> {
         let mut listing = match self.list(TAG) {
             Err(Failure { cause: Cause::Absent, .. }) if may_create => {
@@ -29,15 +29,15 @@ impl Repository<'_> {
             listed => listed?,
         };
         let mut findings = RepositoryFindings::default();
-        let removed = match self.forget(&mut listing, expired, care) {
+        let removed = match self.forget(&mut listing, expired, maintenance) {
             Err(Failure { cause: Cause::Refused, .. }) => {
                 findings.refuses_removal = true;
                 Ok(false)
             }
             other => other,
         };
-        let may_repair = !care.keeps_all && !findings.refuses_removal;
-        let checked = care.is_checked.then(|| self.check(care.share, may_repair, &mut listing)).transpose();
+        let may_repair = !maintenance.keeps_all && !findings.refuses_removal;
+        let checked = maintenance.is_checked.then(|| self.check(maintenance.share, may_repair, &mut listing)).transpose();
         // Data that a damaged index has lost sight of would be pruned for good.
         let pruned = match (&removed, &checked) {
             (Ok(true), Ok(None | Some(Integrity::Whole))) => {
@@ -57,7 +57,7 @@ impl Repository<'_> {
         &self,
         listing: &mut Listing,
         expired: &[RecoveryPointId],
-        care: RepositoryCare,
+        maintenance: RepositoryMaintenance,
     ) -> Result<bool, Failure> {
         self.unlock()?;
         let unwanted = |listing: &Listing| {
@@ -67,7 +67,7 @@ impl Repository<'_> {
             Vec::from_iter(listing.waste.iter().chain(old).cloned())
         };
         let ids = unwanted(listing);
-        if care.keeps_all || ids.is_empty() {
+        if maintenance.keeps_all || ids.is_empty() {
             return Ok(false);
         }
         for some in ids.chunks(MAX_FORGOTTEN_PER_CALL) {

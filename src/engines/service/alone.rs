@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::{
-    AloneRequest, AloneResult, Contents, EngineRequest, EngineResponse, GuestSetup, Startable, Tenure,
+    AloneRequest, AloneResult, Contents, EngineRequest, EngineResponse, GuestSetup, Startable, Exclusivity,
 };
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{HostId, VpsId};
@@ -107,7 +107,7 @@ impl Service {
                 let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
                 // A server that was borrowed before goes on with the volume that it has here.
                 startable.retain(|own| borrowed.iter().all(|its| its.fence.vps != own.fence.vps));
-                startable.retain(|own| with_copies || !matches!(own.tenure, Tenure::Standby(..)));
+                startable.retain(|own| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..)));
                 startable.extend(borrowed);
                 Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
             }
@@ -121,7 +121,7 @@ impl Service {
                 .and_then(|()| if is_trial { Ok(()) } else { self.start_alone(server) });
             AloneResult {
                 name: server.definition.name.clone(),
-                tenure: server.tenure,
+                exclusivity: server.exclusivity,
                 problem: started.err(),
             }
         };
@@ -134,7 +134,7 @@ impl Service {
     }
 
     fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
-        let Tenure::Standby(holder, _) = server.tenure else { return Ok(()) };
+        let Exclusivity::Standby(holder, _) = server.exclusivity else { return Ok(()) };
         let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + HEARD_WITHIN);
         if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.fence.vps)
         {
@@ -144,9 +144,9 @@ impl Service {
     }
 
     fn start_alone(self: &Arc<Self>, server: &Startable) -> Result<(), Problem> {
-        let Startable { fence, definition, tenure } = server.clone();
+        let Startable { fence, definition, exclusivity } = server.clone();
         let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
-        if let Tenure::Standby(_, point) = tenure {
+        if let Exclusivity::Standby(_, point) = exclusivity {
             // A volume that is here already belongs to an earlier stay, and is not this one's to run.
             if !self.alone.is_borrowed(fence.vps) && self.find_volume(fence.vps)?.is_some() {
                 return Err(invalid("this host still has an earlier volume of it"));
@@ -161,7 +161,7 @@ impl Service {
                 saved.borrowed.push(server.clone());
             })?;
         }
-        if tenure != Tenure::Sole {
+        if exclusivity != Exclusivity::Sole {
             self.release_leases(&[fence.vps])?;
         }
         execute(EngineRequest::Start(fence, definition))
@@ -172,8 +172,8 @@ impl Service {
         thread::sleep(HOST_WAIT);
         while held(&self.alone.host).is_none() {
             let mut due = held(&self.alone.saved).startable.clone();
-            due.retain(|Startable { fence, tenure, .. }| {
-                let is_sole = *tenure == Tenure::Sole && self.leases.end(fence.vps).is_none();
+            due.retain(|Startable { fence, exclusivity, .. }| {
+                let is_sole = *exclusivity == Exclusivity::Sole && self.leases.end(fence.vps).is_none();
                 is_sole && guest(&self.places.of(fence.vps)).is_none()
             });
             for AloneResult { name, problem, .. } in self.start_all(&due, false) {

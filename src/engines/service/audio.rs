@@ -61,7 +61,7 @@ impl Service {
         counters.read(attached, &mut servers);
         servers.retain(|server| server.now != 0);
         for server in servers.iter_mut().filter(|server| !server.streams.is_empty()) {
-            server.strain = guest(&self.places.of(server.vps)).and_then(|guest| guest.strain());
+            server.pressure = guest(&self.places.of(server.vps)).and_then(|guest| guest.pressure());
         }
         Ok(servers)
     }

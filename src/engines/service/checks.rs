@@ -35,7 +35,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Start(_, given)
         | EngineRequest::Reconfigure(_, given)
         | EngineRequest::TestBoot(_, given) => check_definition(given),
-        EngineRequest::Check(needs) => check_definition(&needs.definition),
+        EngineRequest::CheckRequirements(needs) => check_definition(&needs.definition),
         EngineRequest::CheckHealth(health_checks) => validate_health_checks(health_checks),
         EngineRequest::Tolls(_, given, _) => check_definition(given),
         EngineRequest::TestCall(_, card, order) => check_card(card).and(check_test_call(order)),

@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Arc;
 
 use engine_protocol::format_bytes;
-use engine_protocol::{Needs, RunConfig, VOLUME_IN_THE_WAY};
+use engine_protocol::{TargetRequirements, RunConfig, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{RecoveryPointId, VpsId};
 
@@ -32,8 +32,8 @@ impl Service {
         self.pools.get(pool)?.estimate(&header, context)
     }
 
-    pub(super) fn check(&self, needs: &Needs, context: &CallContext) -> Result<(), Problem> {
-        let Needs { vps, definition, point, is_memory_checked } = needs;
+    pub(super) fn check(&self, needs: &TargetRequirements, context: &CallContext) -> Result<(), Problem> {
+        let TargetRequirements { vps, definition, point, is_memory_checked } = needs;
         let free = match self.pools.shared(&definition.pool) {
             Ok(pool) => check_engine(definition).and_then(|()| pool.probe()).map(|()| 0)?,
             Err(_) => self.store_for(definition).and_then(|_| self.free_bytes(&definition.pool))?,

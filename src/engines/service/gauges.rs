@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use engine_protocol::{Connection, Fill, Gauges};
+use engine_protocol::{Connection, LimitUsage, Gauges};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
 
@@ -38,7 +38,7 @@ struct Reading {
 }
 
 impl Readings {
-    pub(super) fn note_disk(&self, vps: VpsId, fill: Option<Fill>) {
+    pub(super) fn note_disk(&self, vps: VpsId, fill: Option<LimitUsage>) {
         held(&self.0).entry(vps).and_modify(|reading| reading.gauges.disk = fill);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{Pause, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble, Liveness};
+use engine_protocol::{PauseReason, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble, Liveness};
 use log_format::event::{ProblemCode, StoreKind};
 use log_format::ids::VpsId;
 
@@ -49,7 +49,7 @@ impl Service {
                 own.run_millis.and_then(|run| self.runs.memory_kills(&self.places.of(own.vps), run));
             own.pause = own
                 .pause
-                .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(Pause::Other));
+                .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
         }
         let checks = held(&self.pool_checks.0);
         let liveness = |(pool, _)| {
@@ -100,7 +100,7 @@ impl Service {
     }
 
     fn check_freeze(&self, vps: VpsId, run: &LiveRun) {
-        let pause = || lxc::is_frozen(&run.freezer_files).then_some(Pause::Other);
+        let pause = || lxc::is_frozen(&run.freezer_files).then_some(PauseReason::Other);
         if run.freezer_files.is_empty() || pause() == run.pause {
             return;
         }
@@ -167,7 +167,7 @@ impl Service {
 
     /// Continues the machines that this pool has paused, if it has room again.
     fn resume_machines(&self, pool: &str) {
-        let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(Pause::PoolFull));
+        let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
         for (vps, _) in paused.filter(|(vps, _)| self.fences.pool_of(*vps).as_deref() == Some(pool)) {
             let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
             let Some(guest) = guest(&self.places.of(vps)) else { continue };

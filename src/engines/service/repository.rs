@@ -28,8 +28,8 @@ impl Service {
         let pools = may_create.then(|| self.pools.survey().into_iter().map(|pool| pool.location).collect());
         let repository = Repository::open(access, &self.places.directory, pools, context)?;
         match request {
-            RepositoryRequest::Tidy { expired, may_create, care } => {
-                Ok(match repository.tidy(&expired, may_create, care)? {
+            RepositoryRequest::Tidy { expired, may_create, maintenance } => {
+                Ok(match repository.tidy(&expired, may_create, maintenance)? {
                     (backups, findings) if findings == Default::default() => EngineResponse::Backups(backups),
                     (backups, findings) => EngineResponse::Tidied(backups, findings),
                 })

@@ -75,7 +75,7 @@ impl Service {
             EngineRequest::Points { vps, pool } => self.points(vps, &pool).map(EngineResponse::Points),
             EngineRequest::Measure { vps, pool, point } => self.measure_point(vps, &pool, point, context),
             EngineRequest::MeasureVolume(vps) => self.bytes_for_quota(vps, context),
-            EngineRequest::Check(needs) => self.check(&needs, context).map(done),
+            EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
                 let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, MemoryKills, Pause, ServerLiveness};
+use engine_protocol::{ExitCause, MemoryKills, PauseReason, ServerLiveness};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::VpsId;
 use rustix::buffer::spare_capacity;
@@ -71,11 +71,11 @@ pub(super) struct LiveRun {
     pub(super) id: u32,
     pub(super) pidfd: Arc<OwnedFd>,
     pub(super) freezer_files: Arc<[PathBuf]>,
-    pub(super) pause: Option<Pause>,
+    pub(super) pause: Option<PauseReason>,
 }
 
 impl Entry {
-    fn set_pause(&mut self, pause: Option<Pause>) {
+    fn set_pause(&mut self, pause: Option<PauseReason>) {
         if let Some(live) = &mut self.live {
             live.pause = pause;
         }
@@ -123,7 +123,7 @@ impl Runs {
     }
 
     /// Sets the pause of the run whose process has this PID.
-    pub(super) fn set_pause(&self, vps: VpsId, id: u32, pause: Option<Pause>) {
+    pub(super) fn set_pause(&self, vps: VpsId, id: u32, pause: Option<PauseReason>) {
         let mut table = held(&self.table);
         if let Some(live) =
             table.get_mut(&vps).and_then(|entry| entry.live.as_mut()).filter(|live| live.id == id)
@@ -262,11 +262,11 @@ impl Runs {
             EngineKind::Qemu => follower
                 .filter(|follower| wait_for(LAST_EVENTS_TIMEOUT, || follower.is_finished()))
                 .and_then(|follower| follower.join().ok())
-                .unwrap_or((EndingCause::Unknown, Vec::new())),
+                .unwrap_or((ExitCause::Unknown, Vec::new())),
         };
         let ended = ended.unwrap_or_else(since_boot);
         if held(&self.oom_kills).explains((id, &place.name), cause, ended) {
-            cause = EndingCause::OutOfMemory;
+            cause = ExitCause::OutOfMemory;
         }
         let is_asked_for = self.edit(place.vps, |entry| {
             if !entry.is_stopping {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::Fill;
+use engine_protocol::LimitUsage;
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::VpsId;
 
@@ -93,7 +93,7 @@ impl Service {
         for Claim { quota, disk_bytes } in &claims {
             let limit = disk_bytes.iter().chain(&quota.limit_bytes).min();
             self.readings
-                .note_disk(quota.vps, limit.map(|limit| Fill { used: quota.used_bytes, limit: *limit }));
+                .note_disk(quota.vps, limit.map(|limit| LimitUsage { used: quota.used_bytes, limit: *limit }));
         }
         let capacity = store.capacity()?;
         *promised = shares::promised_bytes(capacity, &claims);

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use api_types::compute::FilteredPackets;
-use log_format::event::{AddressFilter, Filtered, Opening};
+use log_format::event::{AddressFilter, Filtered, ReachRule};
 use projections::decide;
 use projections::read::filtered_text;
 
@@ -47,7 +47,7 @@ impl ComputeView<'_> {
 
 fn command_that_opens(vps: &decide::Vps, address: IpAddr, port: u16) -> Option<String> {
     let network = &vps.profile.addresses().find(|from| from.address.is_ipv4() == address.is_ipv4())?.network;
-    let opening = Opening::of(address, port).to_string();
+    let opening = ReachRule::of(address, port).to_string();
     // A shell would expand the brackets around an address of IPv6.
     let quote = if opening.contains('[') { "'" } else { "" };
     Some(format!("palisade network set {network} --reach {quote}{opening}{quote}"))

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use api_types::Time;
 use api_types::compute::{DrainedVps, HostDependent, HostLease, HostServers, LeaseState, MoveState};
-use log_format::event::Absence;
+use log_format::event::LeaseAbsence;
 use log_format::ids::HostId;
 use projections::decide::{Dependence, DrainState, Rights, Vps};
 
@@ -18,8 +18,8 @@ impl<'a> ComputeView<'a> {
         let policy = self.compute.leases_of(host).policy;
         let state = match policy.absence {
             None => LeaseState::Running,
-            Some(Absence::Stopped(_)) => LeaseState::Stopped,
-            Some(Absence::ShutDown) => LeaseState::ShutDown,
+            Some(LeaseAbsence::Stopped(_)) => LeaseState::Stopped,
+            Some(LeaseAbsence::ShutDown) => LeaseState::ShutDown,
         };
         let progress = self.compute.drain_progress(host).into_iter().filter(|(vps, _)| is_seen(vps));
         let dependents = self.compute.dependents_of(host).into_iter().filter(|(vps, ..)| is_seen(vps));

@@ -9,7 +9,7 @@ mod passes;
 use api_types::compute::VpsTaskStarted;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{ArchiveSession, Arrival, Fence, Manifest, RepositorySession};
+use engine_protocol::{ArchiveSession, ImportResult, Fence, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, VpsOption, VpsSpec};
@@ -272,7 +272,7 @@ async fn fill_volume(
     job: JobId,
     is_export: bool,
     body: &mut BodyParts,
-) -> Result<Arrival, ApiError> {
+) -> Result<ImportResult, ApiError> {
     let found = {
         let compute = &call.app.ports.reads.views().compute;
         compute.job(job).and_then(|job| {
@@ -295,7 +295,7 @@ async fn send_archive(
     visit: &ServerAccess,
     request: ArchiveSession,
     body: &mut BodyParts,
-) -> Result<Arrival, ApiError> {
+) -> Result<ImportResult, ApiError> {
     let session = visit.open(SessionRequest::Archive(request)).await?;
     let said = send_body(visit, session, body).await?;
     said.map(|json| serde_json::from_slice(&json).unwrap_or_default()).map_err(|problem| {

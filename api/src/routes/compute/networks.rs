@@ -7,7 +7,7 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{
-    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, Opening, Privilege, VpsNetwork,
+    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, Privilege, VpsNetwork,
 };
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
@@ -102,7 +102,7 @@ fn offer_command(call: &Call, network: &VpsNetwork, typed: Vec<String>) -> Resul
 
 fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiError> {
     let parse = |typed: &String| {
-        typed.parse::<Opening>().map_err(|advice| {
+        typed.parse::<ReachRule>().map_err(|advice| {
             ApiError::invalid_field("reaches", format!("{} cannot be opened; {advice}", quoted(typed)))
         })
     };

@@ -84,7 +84,7 @@ fn rights() -> Vec<(&'static str, Event)> {
         privileges: vec!["user.read".to_owned()],
         needs_second_factor,
     };
-    let narrowing = Narrowing {
+    let restrictions = TokenRestrictions {
         is_read_only: true,
         partitions: vec![bank()],
         networks: vec![address().into()],
@@ -98,7 +98,7 @@ fn rights() -> Vec<(&'static str, Event)> {
         ("", RoleRemoved { role: role(true) }.into()),
         (
             "",
-            ApiTokenCreated { user: user(), token, name: "backup".to_owned(), hash: [7; 32], narrowing }
+            ApiTokenCreated { user: user(), token, name: "backup".to_owned(), hash: [7; 32], restrictions }
                 .into(),
         ),
         ("", ApiTokensRevoked { user: user(), tokens: vec![token] }.into()),

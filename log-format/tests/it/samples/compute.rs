@@ -203,7 +203,7 @@ fn steps() -> Vec<Event> {
         let fallback = Some("the newest point is gone".to_owned());
         Output::Sent(Transfer { base: Some(POINT), fallback, resumed_from: 1 << 20, rate: rate(limiter) })
     };
-    let others = [Output::Done, Output::Stopped(STOP), Output::Lapsed, Output::Tried(true)];
+    let others = [Output::Done, Output::Stopped(STOP), Output::Lapsed, Output::TestBooted(true)];
     let outputs = Limiter::ALL.map(sent).into_iter().chain(others);
     let done =
         Step::ALL.into_iter().zip(outputs).map(|(step, output)| JobStepDone { job: JOB, step, output });
@@ -256,8 +256,8 @@ fn schedules() -> Vec<Event> {
         defined(Destination::Dataset(name()), Selection::Partition("city-bank".to_owned())),
         ScheduleRemoved { schedule: name() }.into(),
         claimed(None),
-        claimed(Some(Skip::StillRunning)),
-        claimed(Some(Skip::TooLate)),
+        claimed(Some(SkipReason::StillRunning)),
+        claimed(Some(SkipReason::TooLate)),
         LinkJudged { schedule: name(), target: "host2".to_owned(), is_slow: true, rate: rate(Limiter::Link) }
             .into(),
     ]
@@ -402,7 +402,7 @@ fn failovers() -> Vec<Event> {
         FailoverSet { schedule: "offsite".to_owned(), policy: FailoverPolicy { mode, max_age_seconds } }
             .into()
     });
-    let policy = [None, Some(Absence::Stopped(3_600)), Some(Absence::ShutDown)].map(|absence| {
+    let policy = [None, Some(LeaseAbsence::Stopped(3_600)), Some(LeaseAbsence::ShutDown)].map(|absence| {
         LeasePolicySet { host, policy: LeasePolicy { seconds: 15, unplugs: true, absence } }.into()
     });
     let after = VpsSpec { options: vec![VpsOption::Priority(900)], ..before.clone() };

@@ -87,7 +87,7 @@ fn outbox() -> Vec<(&'static str, Event)> {
         Topic::FirewallFailing { host, enforced: LogIndex::new(70), reason: reason.clone() },
     ];
     let attempt = Attempt { message: MessageNumber::new(300), number: 2, host };
-    let failed = |setback| MessageFailed { attempt, setback, reason: reason.clone() }.into();
+    let failed = |scope| MessageFailed { attempt, scope, reason: reason.clone() }.into();
     let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
     vec![
         ("", MessagesQueued { topics: mails, to }.into()),

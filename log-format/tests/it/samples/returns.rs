@@ -18,7 +18,7 @@ pub(super) fn events() -> Vec<Event> {
     let (peer, changed) = (Some((new, 7100).into()), vec![AddressChange { old, new }]);
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 };
     let forwards =
-        Some(Forwards { outside: Outside { address: new, forwards: vec![forward] }, host: Some(host) });
+        Some(Forwards { outside: OutsideAddress { address: new, forwards: vec![forward] }, host: Some(host) });
     let lost = Reachability { forwards, names: vec!["pbx.example.com".to_owned()] };
     let (names, options) = (lost.names.clone(), vec![VpsOption::Reachability(lost.clone())]);
     let remembered = VpsSpec { options, ..plain.clone() };
@@ -94,7 +94,7 @@ pub(super) fn phones_way() -> Vec<Event> {
 }
 
 pub(super) fn unchanged_update() -> Vec<Event> {
-    let run = CommandRun { exit_code: Some(75), output: None, before: Serving::default(), silent_at: None };
+    let run = CommandRun { exit_code: Some(75), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
     let output = Output::Unchanged(Box::new(run));
     vec![JobStepDone { job: JobId::new([0xe2; 16]), step: Step::RunCommand, output }.into()]
 }
@@ -114,7 +114,7 @@ fn updates() -> Vec<Event> {
         at_once: 4,
         timeout_seconds: 600,
     };
-    let before = Serving { answers: true, trunks: 1, phones: 20, fails: false };
+    let before = ServiceBeforeUpdate { answers: true, trunks: 1, phones: 20, fails: false };
     let run = CommandRun { exit_code: Some(100), output: Some(sealed), before, silent_at: Some(AT) };
     let update = JobKind::Update { batch, label: "before-update-1".to_owned() };
     let steps = vec![Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService, Step::AwaitRollback];

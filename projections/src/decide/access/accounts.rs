@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use log_format::codec;
 use log_format::event::{
-    AccountEvent, ApiTokenCreated, ApiTokenId, Factor, Narrowing, PasswordLink, Person, Profile, Role,
+    AccountEvent, ApiTokenCreated, ApiTokenId, Factor, TokenRestrictions, PasswordLink, Person, Profile, Role,
     Sealed, TokenUse, TotpEnrolled, UserCreated, UserStatus,
 };
 use log_format::ids::{SecretId, UserId};
@@ -84,7 +84,8 @@ pub struct ApiToken {
     /// SHA-256 of the whole token.
     pub hash: [u8; 32],
     /// Its limits.
-    pub narrowing: Narrowing,
+    #[serde(rename = "narrowing")]
+    pub restrictions: TokenRestrictions,
     /// When it was created.
     pub created_at: Timestamp,
     /// The last use that a host reported.
@@ -123,7 +124,7 @@ impl Totp {
 impl ApiToken {
     /// Whether its time is not over.
     pub fn is_active(&self, now: Timestamp) -> bool {
-        self.narrowing.until.is_none_or(|until| now < until)
+        self.restrictions.until.is_none_or(|until| now < until)
     }
 }
 
@@ -198,7 +199,7 @@ impl Accounts {
     /// The active tokens that are narrowed to a partition, alone or with others.
     pub fn tokens_naming(&self, partition: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
         let names_it =
-            move |token: &ApiToken| token.narrowing.partitions.iter().any(|name| name == partition);
+            move |token: &ApiToken| token.restrictions.partitions.iter().any(|name| name == partition);
         self.tokens.values().filter(move |token| token.is_active(now) && names_it(token))
     }
 
@@ -316,17 +317,17 @@ impl Accounts {
     }
 
     fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {
-        let ApiTokenCreated { user, token: id, name, hash, narrowing } = created;
+        let ApiTokenCreated { user, token: id, name, hash, restrictions } = created;
         // The leader found room, so of a full set the token that ends first has expired.
         let full = self.users.get(&user.id).filter(|user| MAX_API_TOKENS <= user.tokens.len());
         let held = full.into_iter().flat_map(|user| &user.tokens);
-        if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.narrowing.until?, *id))).min()
+        if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id))).min()
         {
             self.remove_token(&user, expired);
         }
         self.change(&user, |user| _ = user.tokens.insert(id));
         self.tokens
-            .insert(id, ApiToken { id, user: user.id, name, hash, narrowing, created_at, last_used: None });
+            .insert(id, ApiToken { id, user: user.id, name, hash, restrictions, created_at, last_used: None });
     }
 
     fn remove_token(&mut self, owner: &Person, id: ApiTokenId) {

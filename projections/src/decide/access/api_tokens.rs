@@ -26,12 +26,12 @@ impl Rules<'_> {
                 "is empty; say what the token is for, such as monitoring",
             ));
         }
-        let (narrowing, owned) = (&mut created.narrowing, self.accounts.rights_of(user, None));
-        self.check_partitions(&mut narrowing.partitions)?;
-        if let Some(foreign) = narrowing.partitions.iter().find(|name| !owned.reaches(name)) {
+        let (restrictions, owned) = (&mut created.restrictions, self.accounts.rights_of(user, None));
+        self.check_partitions(&mut restrictions.partitions)?;
+        if let Some(foreign) = restrictions.partitions.iter().find(|name| !owned.reaches(name)) {
             return Err(Refused::invalid("partitions", foreign, "is not a customer of the token's owner"));
         }
-        if let Some(extra) = narrowing.networks.get(MAX_NETWORKS) {
+        if let Some(extra) = restrictions.networks.get(MAX_NETWORKS) {
             let advice = format!("is too many; name {MAX_NETWORKS} at most");
             return Err(Refused::invalid("networks", &extra.to_string(), advice));
         }

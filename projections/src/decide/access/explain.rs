@@ -99,14 +99,14 @@ impl Accounts {
         if let Some(token) = token {
             found.push(if !token.is_active(now) {
                 Found::TokenExpired
-            } else if token.narrowing.is_read_only && !only_reads(privilege) {
+            } else if token.restrictions.is_read_only && !only_reads(privilege) {
                 Found::TokenReadOnly
             } else if own.reaches(partition) && !narrowed.reaches(partition) {
                 Found::TokenForOtherPartitions
             } else {
                 Found::TokenAllows
             });
-            found.extend(token.narrowing.networks.iter().copied().map(Found::TokenNetwork));
+            found.extend(token.restrictions.networks.iter().copied().map(Found::TokenNetwork));
         }
         found
     }

@@ -56,7 +56,7 @@ impl Accounts {
             }
             CredentialKind::ApiToken => {
                 let token = self.token(ApiTokenId::of(id)).filter(|token| {
-                    let networks = &token.narrowing.networks;
+                    let networks = &token.restrictions.networks;
                     token.is_active(now)
                         && (networks.is_empty() || networks.iter().any(|network| network.contains(&address)))
                 });
@@ -72,11 +72,11 @@ impl Accounts {
         let role = self.role(&user.profile.role);
         let needs_second_factor = role.is_some_and(|role| role.needs_second_factor);
         let lacks_second_factor = needs_second_factor && token.is_none() && user.totp.is_none();
-        let is_read_only = token.is_some_and(|token| token.narrowing.is_read_only);
+        let is_read_only = token.is_some_and(|token| token.restrictions.is_read_only);
         let applies =
             |privilege: &Privilege| !lacks_second_factor && (!is_read_only || only_reads(*privilege));
         let limits =
-            [&user.profile.partitions].into_iter().chain(token.map(|token| &token.narrowing.partitions));
+            [&user.profile.partitions].into_iter().chain(token.map(|token| &token.restrictions.partitions));
         let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
         let mut partitions = limits.reduce(|own, narrowed| &own & &narrowed);
         if !customer_partitions(&user.profile.partitions).is_empty() {

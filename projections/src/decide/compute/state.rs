@@ -32,8 +32,8 @@ use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
     FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, JobKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, Opening, PartitionDescribed, PartitionTollsSet, RecoveryPoint, Pool, PoolRef,
-    PoolSite, Resource, Schedule, Selection, Skip, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
+    NetworkPolicy, NetworkServices, ReachRule, PartitionDescribed, PartitionTollsSet, RecoveryPoint, Pool, PoolRef,
+    PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, VpsNetwork, VpsSpec,
 };
 use log_format::ids::{Epoch, HostId, JobId, Level, RecoveryPointId, RunId, SecretId, VpsId};
 use log_format::time::Timestamp;
@@ -232,7 +232,7 @@ impl ScheduleState {
     /// servers that still wait.
     pub fn is_cycle_too_short(&self) -> bool {
         let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
-        2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(Skip::StillRunning)).count()
+        2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(SkipReason::StillRunning)).count()
             || 2 <= since_waiting.filter(|run| run.slot.is_some()).count()
     }
 
@@ -297,7 +297,7 @@ pub struct Compute {
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
     /// What is open to the servers of each network, under the keys of `networks`.
     #[serde(default)]
-    pub(super) reaches: BTreeMap<String, Vec<Opening>>,
+    pub(super) reaches: BTreeMap<String, Vec<ReachRule>>,
     /// The public addresses that each host has found on its machine.
     #[serde(default)]
     pub(super) public_addresses: BTreeMap<HostId, Vec<IpAddr>>,

@@ -134,7 +134,8 @@ pub struct Queue {
     failed: VecDeque<Message>,
     sent: VecDeque<Message>,
     /// How often in a row the server has failed.
-    setbacks: u32,
+    #[serde(rename = "setbacks")]
+    consecutive_failures: u32,
     paused_until: Timestamp,
     /// The server's last error, until it accepts a message again.
     error: Option<Text>,
@@ -194,14 +195,14 @@ impl Queue {
     }
 
     fn record_failure(&mut self, failed: &MessageFailed, retry_period: Duration, at: Timestamp) {
-        let MessageFailed { attempt, setback, reason } = failed;
+        let MessageFailed { attempt, scope, reason } = failed;
         let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
         (message.claim, message.error) = (None, Some(reason.clone()));
         let is_old = |message: &Message| retry_period <= at.since(message.tried_since);
-        match setback {
+        match scope {
             FailureScope::Server => {
-                self.setbacks = self.setbacks.saturating_add(1);
-                self.paused_until = at.after(retry_delay(self.setbacks).min(MAX_QUEUE_RETRY_DELAY));
+                self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+                self.paused_until = at.after(retry_delay(self.consecutive_failures).min(MAX_QUEUE_RETRY_DELAY));
                 self.error = Some(reason.clone());
                 // Defer this message so that another is tried next, in case this one causes the
                 // error.
@@ -218,7 +219,7 @@ impl Queue {
 
     /// Ends the retry delays of the queue and of all its messages.
     fn end_retry_delays(&mut self, at: Timestamp) {
-        (self.setbacks, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
+        (self.consecutive_failures, self.paused_until, self.error) = (0, Timestamp::ZERO, None);
         self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
     }
 }
@@ -325,7 +326,7 @@ impl Outbox {
         let queue = self.queue_mut(self.channel_of(number));
         if let Some(message) = queue.waiting.remove(&number) {
             push_bounded(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
-            (queue.setbacks, queue.paused_until, queue.error) = (0, Timestamp::ZERO, None);
+            (queue.consecutive_failures, queue.paused_until, queue.error) = (0, Timestamp::ZERO, None);
         }
     }
 
@@ -337,7 +338,7 @@ impl Outbox {
     pub(super) fn record_deferral(&mut self, deferred: &MessageDeferred, at: Timestamp) {
         let MessageDeferred { attempt, seconds, reason } = deferred.clone();
         let channel = self.channel_of(attempt.message);
-        self.record_failure(&MessageFailed { attempt, setback: FailureScope::Server, reason }, at);
+        self.record_failure(&MessageFailed { attempt, scope: FailureScope::Server, reason }, at);
         let queue = self.queue_mut(channel);
         let asked = at.after(Duration::from_secs(seconds.into()).min(MAX_DEFERRAL));
         queue.paused_until = queue.paused_until.max(asked);
@@ -396,6 +397,6 @@ fn push_bounded(latest: &mut VecDeque<Message>, message: Message, most: usize) {
 }
 
 /// The pause after this many failures, before any upper limit is applied.
-fn retry_delay(setbacks: u32) -> Duration {
-    FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(setbacks.saturating_sub(1)))
+fn retry_delay(consecutive_failures: u32) -> Duration {
+    FIRST_RETRY_DELAY.saturating_mul(2_u32.saturating_pow(consecutive_failures.saturating_sub(1)))
 }

@@ -109,7 +109,7 @@ impl Mail {
     }
 
     pub(super) fn warning_due(&self, token: &ApiToken, now: Timestamp) -> Option<Topic> {
-        let until = token.narrowing.until.filter(|until| now < *until && self.server.is_some())?;
+        let until = token.restrictions.until.filter(|until| now < *until && self.server.is_some())?;
         let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
         let days = TOKEN_WARNING_DAYS.into_iter().find(|days| until.since(now) <= length(*days))?;
         // A token that is valid for a week does not get the 14-day warning on its first day.

@@ -244,7 +244,7 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
         let (id, profile) = (UserId::new([1; 16]), Profile { email, role, ..Profile::default() });
         let (user, token) = (profile.person(id), ApiTokenId::parse("abcdefgh").unwrap());
         world.run(1, CommandBody::account(UserCreated { user: id, profile, password: None, link: None }));
-        let narrowing = Narrowing { until: Some(world.now.after(days * 24 * HOUR)), ..Narrowing::default() };
+        let restrictions = TokenRestrictions { until: Some(world.now.after(days * 24 * HOUR)), ..TokenRestrictions::default() };
         world.run(
             1,
             CommandBody::account(ApiTokenCreated {
@@ -252,7 +252,7 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
                 token,
                 name: "a".to_owned(),
                 hash: [0; 32],
-                narrowing,
+                restrictions,
             }),
         );
         for _ in 0..40 * 24 {
@@ -437,10 +437,10 @@ impl World {
         self.run(host, CommandBody::mail(MessageClaimed { attempt: attempt(host, number) }))
     }
 
-    fn fail(&mut self, attempt: Attempt, setback: FailureScope) -> bool {
+    fn fail(&mut self, attempt: Attempt, scope: FailureScope) -> bool {
         self.run(
             attempt.host.get(),
-            CommandBody::mail(MessageFailed { attempt, setback, reason: Text::default() }),
+            CommandBody::mail(MessageFailed { attempt, scope, reason: Text::default() }),
         )
     }
 

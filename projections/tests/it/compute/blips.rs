@@ -125,7 +125,7 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
     cluster.work_until(Some(Step::RunCommand));
     let task = cluster.job().id;
     cluster.suspect_its_host();
-    let run = CommandRun { exit_code: Some(0), output: None, before: Serving::default(), silent_at: None };
+    let run = CommandRun { exit_code: Some(0), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
     assert_ne!(cluster.answer_for(task, Ok(Output::Ran(Box::new(run)))), []);
     cluster.hear_its_host_again();
     cluster.work_on(task, None);

@@ -53,7 +53,7 @@ fn reports() -> Vec<Report> {
         Report::Silent(VPS, Timestamp::from_seconds(1)),
         Report::LeasePolicy(
             Timestamp::from_seconds(1),
-            LeasePolicy { seconds: 15, unplugs: true, absence: Some(Absence::Stopped(3_600)) },
+            LeasePolicy { seconds: 15, unplugs: true, absence: Some(LeaseAbsence::Stopped(3_600)) },
         ),
         Report::Waive(vec![VPS]),
         Report::Leased(vec![(VPS, Timestamp::from_seconds(1))]),

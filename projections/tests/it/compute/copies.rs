@@ -115,9 +115,9 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         (194, None),
         (195, Some(("03:15", 0, None))),
         (195 + 179, Some(("03:15", 0, None))),
-        (195 + 180, Some(("03:15", 0, Some(Skip::TooLate)))),
+        (195 + 180, Some(("03:15", 0, Some(SkipReason::TooLate)))),
         (195 + 3 * 240 + 5, Some(("15:15", 3, None))),
-        (195 + 3 * 240 - 5, Some(("11:15", 2, Some(Skip::TooLate)))),
+        (195 + 3 * 240 - 5, Some(("11:15", 2, Some(SkipReason::TooLate)))),
     ] {
         let mut cluster = Cluster::new();
         cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
@@ -146,7 +146,7 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     cluster.refuse(ComputeCommand::Run("geo".to_owned()), "run_at_work", "wait for its end");
     cluster.world.pass(4 * HOUR);
     cluster.due();
-    assert_eq!(cluster.last_run("geo").skip, Some(Skip::StillRunning));
+    assert_eq!(cluster.last_run("geo").skip, Some(SkipReason::StillRunning));
     cluster.work_until(None);
     assert_eq!(cluster.due(), [], "a skipped slot is not queued");
     cluster.grant(ComputeCommand::change_schedule(geo(2)));

@@ -171,7 +171,7 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
     {
         let mut cluster = Cluster::protected(Automatic);
         (4..=hosts).for_each(|number| _ = cluster.add_host(number));
-        cluster.promise(THREE, has_stopped.then_some(Absence::Stopped(3_600)));
+        cluster.promise(THREE, has_stopped.then_some(LeaseAbsence::Stopped(3_600)));
         cluster.lose(THREE);
         cluster.world.pass(seconds_apart);
         cluster.lose(ONE);
@@ -237,7 +237,7 @@ fn a_manual_failover_keeps_its_lease_until_all_hosts_are_upgraded() {
 fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_is_back() {
     let mut cluster = Cluster::protected(Automatic);
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), [], "the target is there");
-    let stopped = cluster.promise(TWO, Some(Absence::Stopped(3_600)));
+    let stopped = cluster.promise(TWO, Some(LeaseAbsence::Stopped(3_600)));
     assert_eq!(Vec::from_iter(stopped.iter().map(Event::kind)), [Kind::LeasePolicySet, Kind::LeasesWaived]);
     cluster.promise(TWO, None);
     cluster.lose(ONE);
@@ -256,7 +256,7 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
 fn a_lease_stays_while_one_target_could_take_the_server_over() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.add_second_target(Manual);
-    cluster.promise(TWO, Some(Absence::ShutDown));
+    cluster.promise(TWO, Some(LeaseAbsence::ShutDown));
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
     assert!(cluster.state().has_lease(cluster.vps("pbx")));
 }

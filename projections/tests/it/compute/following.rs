@@ -92,7 +92,7 @@ fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
     cluster.complete(ComputeCommand::Move(cluster.pbx, Some(TWO)));
     cluster.clean(ONE);
     cluster.finish_runs();
-    cluster.promise(ONE, Some(Absence::Stopped(3_600)));
+    cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.lose(ONE);
     assert_eq!((cluster.due(), cluster.targets()), (vec![], vec![ONE]));
 }

@@ -93,7 +93,7 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
 fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
     let (mut cluster, mut lapses) = (Cluster::protected(Automatic), heard());
     lapses.follow(cluster.state(), Duration::ZERO);
-    cluster.promise(ONE, Some(Absence::Stopped(1_000)));
+    cluster.promise(ONE, Some(LeaseAbsence::Stopped(1_000)));
     cluster.lose(ONE);
     assert_eq!(cluster.lapsed(&lapses, Duration::ZERO, HEARD * 99), [], "it has not seen these terms yet");
     lapses.follow(cluster.state(), HEARD);
@@ -110,13 +110,13 @@ fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
 fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     let mut cluster = Cluster::protected(Automatic);
     let before = cluster.state().leases_of(ONE);
-    cluster.promise(ONE, Some(Absence::ShutDown));
+    cluster.promise(ONE, Some(LeaseAbsence::ShutDown));
     cluster.lose(ONE);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD, Report::FailOver(cluster.pbx));
 
     cluster.revive(ONE);
     cluster.promise(ONE, None);
-    let late = LeasePolicy { absence: Some(Absence::ShutDown), ..before.policy };
+    let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..before.policy };
     assert_eq!(cluster.report(ONE, Report::LeasePolicy(before.since, late)), []);
     cluster.lose(ONE);
     cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));

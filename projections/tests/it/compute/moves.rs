@@ -23,7 +23,7 @@ fn a_target_that_fails_its_check_stops_nothing() {
     for step in [Step::CheckTarget, Step::RecheckTarget] {
         let mut cluster = Cluster::new();
         cluster.move_until(step);
-        let [Action::Request(EngineRequest::Check(needs), _), ..] = &cluster.actions(TWO)[..] else {
+        let [Action::Request(EngineRequest::CheckRequirements(needs), _), ..] = &cluster.actions(TWO)[..] else {
             panic!()
         };
         assert!(needs.is_memory_checked && needs.point.is_some() == (step == Step::RecheckTarget));
@@ -88,7 +88,7 @@ fn started_after(before: Output) -> Cluster {
 
 #[test]
 fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
-    for before in [Output::Reached, Output::Tried(true)] {
+    for before in [Output::Reached, Output::TestBooted(true)] {
         let mut cluster = started_after(before);
         assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.job().id));
         assert_eq!((cluster.vps("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
@@ -108,7 +108,7 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
     let mut reached = started_after(Output::Reached);
     reached.answer(Ok(Output::Done));
 
-    let mut never_reached = started_after(Output::Tried(false));
+    let mut never_reached = started_after(Output::TestBooted(false));
     assert!(matches!(never_reached.actions(TWO)[0], Action::Report(_)));
     never_reached.answer(Ok(Output::Done));
 

@@ -16,7 +16,7 @@ impl Cluster {
 
     /// Makes a backup while the server answers SIP or not, and checks it.
     pub(super) fn back_up(&mut self, answers_sip: bool, check: Result<Output, Problem>) {
-        self.back_up_after(Output::Tried(answers_sip), check);
+        self.back_up_after(Output::TestBooted(answers_sip), check);
     }
 
     fn back_up_after(&mut self, asked: Output, check: Result<Output, Problem>) {
@@ -74,15 +74,15 @@ impl Cluster {
 #[test]
 fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     let mut cluster = Cluster::checking(5);
-    cluster.back_up(false, Ok(Output::Tried(false)));
-    cluster.back_up(true, Ok(Output::Tried(true)));
-    cluster.back_up(true, Ok(Output::Tried(false)));
+    cluster.back_up(false, Ok(Output::TestBooted(false)));
+    cluster.back_up(true, Ok(Output::TestBooted(true)));
+    cluster.back_up(true, Ok(Output::TestBooted(false)));
     assert!(cluster.why_failed().contains("no SIP on port 5060, which pbx did when it was copied"));
     assert_eq!(cluster.last_run("nightly").state(), RunState::CompletedWithErrors);
-    cluster.back_up(false, Ok(Output::Tried(false)));
+    cluster.back_up(false, Ok(Output::TestBooted(false)));
     assert!(cluster.why_failed().contains("at an earlier copy"));
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
-    cluster.back_up(true, Ok(Output::Tried(true)));
+    cluster.back_up(true, Ok(Output::TestBooted(true)));
     assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
@@ -94,21 +94,21 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
 fn a_copy_must_answer_strangers_only_if_its_server_did() {
     let mut cluster = Cluster::checking(5);
     cluster.back_up_after(Output::Reached, Ok(Output::Reached));
-    cluster.back_up_after(Output::Reached, Ok(Output::Tried(true)));
+    cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(true)));
     assert!(cluster.why_failed().contains("no SIP from outside its subnet, which pbx did"));
-    cluster.back_up_after(Output::Tried(true), Ok(Output::Tried(true)));
-    cluster.back_up_after(Output::Reached, Ok(Output::Tried(false)));
+    cluster.back_up_after(Output::TestBooted(true), Ok(Output::TestBooted(true)));
+    cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(false)));
     assert_eq!(cluster.marks(), [true, false, true, false]);
 }
 
 #[test]
 fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     let mut cluster = Cluster::checking(1);
-    cluster.back_up(false, Ok(Output::Tried(false)));
+    cluster.back_up(false, Ok(Output::TestBooted(false)));
     cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     assert_eq!(cluster.marks(), [true, false]);
-    cluster.back_up(false, Ok(Output::Tried(false)));
+    cluster.back_up(false, Ok(Output::TestBooted(false)));
     assert_eq!(cluster.marks(), [true]);
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[0]));
     cluster.answer(trouble(ProblemCode::NoSpace));

@@ -215,7 +215,7 @@ fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
 
 #[test]
 fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found() {
-    for absence in [None, Some(Absence::ShutDown)] {
+    for absence in [None, Some(LeaseAbsence::ShutDown)] {
         let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
         cluster.promise(ONE, absence);
         let found = cluster.state().leases_of(ONE);
@@ -225,7 +225,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
             assert_eq!(process.begun(&cluster), []);
         }
         process.submit_reports(&mut cluster);
-        let late = LeasePolicy { absence: Some(Absence::ShutDown), ..found.policy };
+        let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..found.policy };
         assert_eq!(cluster.report(ONE, Report::LeasePolicy(found.since, late)), []);
         process.round(&mut cluster);
         assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]), "{absence:?}");
@@ -267,7 +267,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
 fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    process.reconciler.leave(Absence::Stopped(3_600));
+    process.reconciler.leave(LeaseAbsence::Stopped(3_600));
     for _ in 0..2 {
         let grant = process.renew(&cluster, true).unwrap();
         assert_eq!((process.seconds_left(&grant), process.reconciler.leases.has_left()), (20, false));
@@ -283,7 +283,7 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
     for (failures, is_granted) in [(1, true), (19, true), (20, false)] {
         let mut cluster = Cluster::protected(Automatic);
         let mut process = Process::settled(&mut cluster);
-        process.reconciler.leave(Absence::Stopped(3_600));
+        process.reconciler.leave(LeaseAbsence::Stopped(3_600));
         process.round(&mut cluster);
         for _ in 0..failures {
             process.advance(&cluster, 1);
@@ -304,7 +304,7 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
 fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    process.reconciler.leave(Absence::Stopped(3_600));
+    process.reconciler.leave(LeaseAbsence::Stopped(3_600));
     assert_eq!([(); 3].map(|()| process.renew(&cluster, false)), [None, None, None]);
     assert!(process.reconciler.leases.has_left());
 }
@@ -312,7 +312,7 @@ fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
 #[test]
 fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back() {
     let (mut cluster, mut process) = (Cluster::protected(Automatic), Process::start(ONE));
-    cluster.promise(ONE, Some(Absence::Stopped(3_600)));
+    cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.take_over(false);
     assert_eq!(process.round(&mut cluster).unwrap().revoked, [cluster.pbx]);
     assert!(cluster.state().is_away(ONE));

@@ -244,13 +244,13 @@ impl Cluster {
         let profile = Profile { email, role, partitions, ..Profile::default() };
         let person = profile.person(user);
         self.order(CommandBody::account(UserCreated { user, profile, password: None, link: None }));
-        let (name, narrowing) = ("test".to_owned(), Narrowing::default());
+        let (name, narrowing) = ("test".to_owned(), TokenRestrictions::default());
         self.order(CommandBody::account(ApiTokenCreated {
             user: person,
             token,
             name,
             hash: [number; 32],
-            narrowing,
+            restrictions: narrowing,
         }));
         let address = [192, 0, 2, 1].into();
         self.credential =

@@ -16,7 +16,7 @@ pub(super) fn ran(code: u8) -> Result<Output, Problem> {
     Ok(Output::Ran(Box::new(CommandRun {
         exit_code: Some(code),
         output,
-        before: Serving::default(),
+        before: ServiceBeforeUpdate::default(),
         silent_at: None,
     })))
 }
@@ -115,7 +115,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
         cluster.update(2);
         cluster.work_until(Some(Step::RunCommand));
         let run =
-            CommandRun { exit_code: Some(75), output: None, before: Serving::default(), silent_at: None };
+            CommandRun { exit_code: Some(75), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
         cluster.answer(Ok(Output::Unchanged(Box::new(run))));
         cluster.start_due();
         assert_eq!((cluster.batch().is_cancelled, cluster.job().step()), (true, Some(Step::AwaitService)));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, GuestSetup, Startable, Tenure};
+use engine_protocol::{Contents, EngineRequest, GuestSetup, Startable, Exclusivity};
 use log_format::ids::VpsId;
 
 use super::{Ceph, Engine};
@@ -16,7 +16,7 @@ impl Engine {
         let since = self.awaits_host.as_mut().map(|since| *since.get_or_insert(now));
         if since.is_some_and(|since| since + HOST_WAIT <= now) {
             self.awaits_host = None;
-            for server in self.startable.clone().into_iter().filter(|own| own.tenure == Tenure::Sole) {
+            for server in self.startable.clone().into_iter().filter(|own| own.exclusivity == Exclusivity::Sole) {
                 let _said_in_its_log =
                     self.finish(ceph, &EngineRequest::Start(server.fence, server.definition), now);
             }
@@ -30,7 +30,7 @@ impl Engine {
         with_copies: bool,
         now: Duration,
     ) -> Vec<VpsId> {
-        let is_wanted = |own: &Startable| with_copies || !matches!(own.tenure, Tenure::Standby(..));
+        let is_wanted = |own: &Startable| with_copies || !matches!(own.exclusivity, Exclusivity::Standby(..));
         let is_new = |own: &Startable| self.borrowed.iter().all(|its| its.fence.vps != own.fence.vps);
         let all = self.startable.iter().filter(|own| is_wanted(own) && is_new(own)).chain(&self.borrowed);
         let all = Vec::from_iter(all.cloned());
@@ -38,8 +38,8 @@ impl Engine {
     }
 
     fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<VpsId> {
-        let Startable { fence, definition, tenure } = server.clone();
-        if let (Tenure::Standby(_, point), false) = (tenure, self.borrowed.contains(&server)) {
+        let Startable { fence, definition, exclusivity } = server.clone();
+        if let (Exclusivity::Standby(_, point), false) = (exclusivity, self.borrowed.contains(&server)) {
             self.find(ceph, fence.vps).ok()?.is_none().then_some(())?;
             let (pool, contents) = (definition.pool.clone(), Contents::Point { of: fence.vps, point });
             let setup = GuestSetup::default();

@@ -148,8 +148,8 @@ impl World {
         let missing = || problem(ProblemCode::Missing);
 
         match request {
-            RepositoryRequest::Tidy { expired, care, .. } => {
-                self.repository.retain(|id, _| care.keeps_all || !expired.contains(id))
+            RepositoryRequest::Tidy { expired, maintenance, .. } => {
+                self.repository.retain(|id, _| maintenance.keeps_all || !expired.contains(id))
             }
             RepositoryRequest::Upload { pool, snapshot, manifest, .. } => {
                 let data =

@@ -10,7 +10,7 @@ use std::thread;
 
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, Vps, VpsTaskStarted};
-use engine_protocol::{Arrival, Listing, Pass, format_bytes};
+use engine_protocol::{ImportResult, Listing, Pass, format_bytes};
 use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
@@ -252,7 +252,7 @@ pub(super) fn update_over_ssh<'a>(
 ) -> Result<Option<Source<'a>>, Failure> {
     let host = &arguments.host;
     let name = plain(&vps.name);
-    if vps.template != Arrival::ORIGIN {
+    if vps.template != ImportResult::ORIGIN {
         let advice = "so it takes no second pass; import under a new name";
         return Err(Failure::Refused(format!("{name} has not moved in from a machine, {advice}")));
     }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use engine_protocol::{Guard, GuardedNetwork, with_usual_sip_ports};
 use ipnet::IpNet;
-use log_format::event::{OpenPorts, OpenTarget, Opening, PortRange};
+use log_format::event::{OpenPorts, OpenTarget, ReachRule, PortRange};
 
 use crate::network::call_packets::{media_rules, sip_rule};
 use crate::network::nftables::Family;
@@ -39,8 +39,8 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
         ("$ACCEPT_MEDIA", media_rules("accept")),
         ("$SERVED", console.into_iter().chain(hep).collect()),
         ("$FORWARDS", forwards(family, guard)),
-        ("$OPEN_HOSTS", openings(family, guard, Opening::leads_to_hosts)),
-        ("$OPEN_PRIVATE", openings(family, guard, Opening::leads_to_others)),
+        ("$OPEN_HOSTS", openings(family, guard, ReachRule::leads_to_hosts)),
+        ("$OPEN_PRIVATE", openings(family, guard, ReachRule::leads_to_others)),
         ("$NOTE_HOSTS", notes("dropped_hosts")),
         ("$NOTE_PRIVATE", notes("dropped_private")),
         ("$BY_MAC", if is_ipv4 { String::new() } else { by_mac(guard) }),
@@ -121,14 +121,14 @@ fn forwards(family: Family, guard: &Guard) -> String {
 }
 
 /// One rule for each opening that `fits`, with the guests of all networks that have it.
-fn openings(family: Family, guard: &Guard, fits: fn(Opening) -> bool) -> String {
-    let mut guests = BTreeMap::<Opening, Vec<IpNet>>::new();
+fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> String {
+    let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {
         for opening in network.reaches.iter().filter(|opening| fits(**opening)) {
             guests.entry(*opening).or_default().extend(sources(network, guard));
         }
     }
-    let rule = |(opening, guests): (Opening, Vec<IpNet>)| {
+    let rule = |(opening, guests): (ReachRule, Vec<IpNet>)| {
         let target = match opening.target {
             OpenTarget::Hosts | OpenTarget::Private => String::new(),
             OpenTarget::Range(range) => format!("$IP daddr {}", ranges(family, [range])?),

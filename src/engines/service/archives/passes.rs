@@ -2,7 +2,7 @@
 
 use std::fs::File;
 
-use engine_protocol::Arrival;
+use engine_protocol::ImportResult;
 use engine_protocol::session::Frame;
 use log_format::event::Problem;
 use log_format::ids::VpsId;
@@ -53,7 +53,7 @@ impl Service {
     }
 }
 
-pub(super) fn send_arrival(arrival: &Arrival, session: &Session) -> Result<(), Problem> {
+pub(super) fn send_arrival(arrival: &ImportResult, session: &Session) -> Result<(), Problem> {
     let json = serde_json::to_vec(arrival).failed_to("list the changes")?;
     session.send(Frame::Data(json)).failed_to("send the list of changes")
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use engine_protocol::{Guard, Inbound, Isolation, RunConfig};
-use log_format::event::{AllowedAddresses, InboundPorts, Opening, PortRange, Problem, VpsOption};
+use log_format::event::{AllowedAddresses, InboundPorts, ReachRule, PortRange, Problem, VpsOption};
 
 use crate::problem::invalid;
 
@@ -73,7 +73,7 @@ pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
 
 pub(super) fn check_guard(guard: &Guard) -> Result<(), Problem> {
     let lengths = [guard.hosts.len(), guard.networks.len(), guard.forwards.len(), guard.name_servers.len()];
-    let is_too_open = guard.networks.iter().any(|network| network.reaches.len() > Opening::MAX);
+    let is_too_open = guard.networks.iter().any(|network| network.reaches.len() > ReachRule::MAX);
     if is_too_open || lengths.into_iter().any(|length| length > MAX_ENTRIES) {
         return Err(invalid("a list of hosts, networks, openings or forwards is too long"));
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Ending, EndingCause, Gauges, ServerLiveness};
+use engine_protocol::{RunExit, ExitCause, Gauges, ServerLiveness};
 use log_format::event::EngineKind;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -35,12 +35,12 @@ pub(super) struct Run {
 struct PastRun {
     began: Duration,
     ended: Duration,
-    cause: EndingCause,
+    cause: ExitCause,
 }
 
 impl History {
     /// Ends the present run, whose end was not asked for.
-    pub(super) fn end(&mut self, ended: Duration, cause: EndingCause, last_output: Vec<String>) {
+    pub(super) fn end(&mut self, ended: Duration, cause: ExitCause, last_output: Vec<String>) {
         let began = self.run.take().map_or(ended, |run| run.began);
         self.endings.push(PastRun { began, ended, cause });
         self.endings.drain(..self.endings.len().saturating_sub(MAX_ENDINGS));
@@ -50,7 +50,7 @@ impl History {
     /// Replaces the present run, since the guest has rebooted.
     pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
         if self.run.is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP) {
-            self.end(next.began, EndingCause::Reboot, last_output);
+            self.end(next.began, ExitCause::Reboot, last_output);
         }
         self.run = Some(Run { is_reboot: true, ..next });
     }
@@ -59,7 +59,7 @@ impl History {
     pub(super) fn liveness(&self, vps: VpsId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
         let ago = |time| millis(now.saturating_sub(time));
         let run_millis = self.run.filter(|_| has_process).map(|run| ago(run.began));
-        let ending = |past: &PastRun| Ending {
+        let ending = |past: &PastRun| RunExit {
             ago_millis: ago(past.ended),
             ran_millis: millis(past.ended.saturating_sub(past.began)),
             cause: past.cause,
@@ -97,15 +97,15 @@ mod tests {
         assert_eq!(history.liveness(VpsId::default(), true, Duration::ZERO), None);
         for number in 1..=12 {
             history.run = Some(run(number * 10));
-            let cause = EndingCause::Exit(number as i32);
+            let cause = ExitCause::Exit(number as i32);
             history.end(Duration::from_secs(number * 10 + 3), cause, vec![number.to_string()]);
         }
         let seen = liveness(&history, 125);
         assert_eq!((seen.run_millis, seen.ending_count, seen.endings.len()), (None, 12, 10));
-        assert_eq!(seen.endings[0].cause, EndingCause::Exit(3));
+        assert_eq!(seen.endings[0].cause, ExitCause::Exit(3));
         assert_eq!(
             seen.endings[9],
-            Ending { ago_millis: 2_000, ran_millis: 3_000, cause: EndingCause::Exit(12) }
+            RunExit { ago_millis: 2_000, ran_millis: 3_000, cause: ExitCause::Exit(12) }
         );
         assert_eq!(seen.last_output, ["12"]);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::thread::{self, Builder, JoinHandle};
 use std::time::Duration;
 
-use engine_protocol::EndingCause;
+use engine_protocol::ExitCause;
 use log_format::event::Problem;
 
 use super::history::Run;
@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const SAME_RESET: Duration = Duration::from_secs(1);
 
 /// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.
-pub(super) type Follower = JoinHandle<(EndingCause, Vec<String>)>;
+pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
 
 pub(super) fn follow(
     runs: Arc<Runs>,
@@ -30,7 +30,7 @@ pub(super) fn follow(
 ) -> Result<Follower, Problem> {
     let work = move || {
         let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(place.vps, run, change);
-        let (mut cause, mut console) = (EndingCause::Unknown, Vec::new());
+        let (mut cause, mut console) = (ExitCause::Unknown, Vec::new());
         let events = Events::connect(&place.folder);
         let has_events = events.is_ok();
         for event in events.into_iter().flatten() {
@@ -46,7 +46,7 @@ pub(super) fn follow(
                     crate::qemu::agent::forget(&place);
                     edit(&|entry| reset(entry, &console));
                 }
-                Event::PowerOff => cause = EndingCause::Exit(0),
+                Event::PowerOff => cause = ExitCause::Exit(0),
             }
         }
         // QEMU closes its sockets a moment before it ends.
@@ -69,9 +69,9 @@ fn reset(entry: &mut Entry, console: &[u8]) {
     }
 }
 
-const fn reported(pause: Pause) -> engine_protocol::Pause {
+const fn reported(pause: Pause) -> engine_protocol::PauseReason {
     match pause {
-        Pause::Write => engine_protocol::Pause::PoolFull,
-        Pause::Other => engine_protocol::Pause::Other,
+        Pause::Write => engine_protocol::PauseReason::PoolFull,
+        Pause::Other => engine_protocol::PauseReason::Other,
     }
 }

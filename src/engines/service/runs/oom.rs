@@ -7,7 +7,7 @@ use std::io::{ErrorKind, Read, Seek, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, MemoryKills};
+use engine_protocol::{ExitCause, MemoryKills};
 use rustix::fs::OFlags;
 
 use crate::process::since_boot;
@@ -86,9 +86,9 @@ impl OomKills {
 
     /// Whether lack of memory has ended the run of this process, in the server with this name. That
     /// includes a shell as first process that passes on the kill of its program.
-    pub(super) fn explains(&mut self, (id, name): (u32, &str), cause: EndingCause, ended: Duration) -> bool {
+    pub(super) fn explains(&mut self, (id, name): (u32, &str), cause: ExitCause, ended: Duration) -> bool {
         self.read_new();
-        let is_kill = [EndingCause::Signal(SIGKILL), EndingCause::Exit(128 + SIGKILL)].contains(&cause);
+        let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
         self.kills.iter().filter(|(at, _)| ended < *at + KILL_LASTS).any(|(_, victim)| match victim {
             Victim::Process(killed) => *killed == id,
             Victim::InContainer(container) => is_kill && container.starts_with(name),

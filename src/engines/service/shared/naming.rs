@@ -20,7 +20,7 @@ impl Service {
         use EngineRequest as Request;
         let (pool, vps) = match request {
             Request::Points { vps, pool } | Request::Measure { vps, pool, .. } => (pool, *vps),
-            Request::Check(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.vps),
+            Request::CheckRequirements(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.vps),
             Request::MakeVolume { fence, pool, .. }
             | Request::ReplaceVolume { fence, pool, .. }
             | Request::Repository(

@@ -161,9 +161,9 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
         assert_eq!(host.ok(trial(1)), EngineResponse::Reached);
         assert_eq!(host.running(), []);
         assert_eq!(host.run("ip -oneline link").lines().count(), 1, "only loopback");
-        assert_eq!(silent.join().unwrap(), EngineResponse::Tried { answers_sip: false });
+        assert_eq!(silent.join().unwrap(), EngineResponse::TestBooted { answers_sip: false });
         assert_eq!(expected.join().unwrap(), EngineResponse::Reached);
-        assert_eq!(closed.join().unwrap(), EngineResponse::Tried { answers_sip: true });
+        assert_eq!(closed.join().unwrap(), EngineResponse::TestBooted { answers_sip: true });
         assert_eq!(mended.join().unwrap(), EngineResponse::Reached);
     });
     // It must end within the limit of a boot, which a slow machine misses beside the others.

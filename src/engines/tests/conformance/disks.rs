@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use engine_protocol::session::{Exec, Frame, SessionRequest};
-use engine_protocol::{EndingCause, EngineRequest, EngineResponse, GuestSetup, Pause, RunConfig, Running};
+use engine_protocol::{ExitCause, EngineRequest, EngineResponse, GuestSetup, PauseReason, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
 use crate::fitness::check;
@@ -128,7 +128,7 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     host.ok(start.clone());
     wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
     host.refuses(start, ProblemCode::NoSpace, "paused: the pool is full");
-    liveness_once(&host, 1, |machine| machine.pause == Some(Pause::PoolFull));
+    liveness_once(&host, 1, |machine| machine.pause == Some(PauseReason::PoolFull));
     host.beside_service("rm pools/small/mount/others");
     wait_until("it writes without another request", || size() > before);
     liveness_once(&host, 1, |machine| machine.pause.is_none());
@@ -142,19 +142,19 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     host.ok(make(fence(1), image(&disk(&host, &[(0, REBOOTER)])), None));
     host.start(1);
     let looping = liveness_once(&host, 1, |machine| machine.ending_count > 0);
-    assert_eq!(causes(&looping)[0], EndingCause::Reboot);
+    assert_eq!(causes(&looping)[0], ExitCause::Reboot);
     assert_eq!(looping.last_output.last().unwrap(), "!");
 
     host.start_engine_service(&[]);
     // The former service may have ended before it saved its last ending.
     let found = liveness_once(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
-    let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&EndingCause::Unknown));
+    let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&ExitCause::Unknown));
     assert!(ended.run_millis.is_none() && found.ending_count < ended.ending_count, "{found:?} {ended:?}");
 
     host.ok(make(fence(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
     host.start(2);
-    assert_eq!(causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)), [EndingCause::Exit(0)]);
+    assert_eq!(causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)), [ExitCause::Exit(0)]);
 }
 
 #[test]

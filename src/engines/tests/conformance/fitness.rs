@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, Needs};
+use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, TargetRequirements};
 use log_format::event::{EngineKind, PoolSite, ProblemCode, StoreKind};
 
 use crate::host::{Host, POOL, fence, fence_in, make_template, require_root, point, vps, wait_until};
@@ -11,11 +11,11 @@ fn points(number: u8) -> EngineRequest {
     EngineRequest::Points { vps: vps(number), pool: POOL.to_owned() }
 }
 
-pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut Needs)) -> EngineRequest {
+pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut TargetRequirements)) -> EngineRequest {
     let mut needs =
-        Needs { vps: vps(1), definition: host.definition(1), point: Some(point(1)), is_memory_checked: true };
+        TargetRequirements { vps: vps(1), definition: host.definition(1), point: Some(point(1)), is_memory_checked: true };
     edit(&mut needs);
-    EngineRequest::Check(needs)
+    EngineRequest::CheckRequirements(needs)
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     host.ok(make_template(fence(1), "busybox"));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));
     let lacks =
-        |words, edit: &dyn Fn(&mut Needs)| host.refuses(check(&host, edit), ProblemCode::Missing, words);
+        |words, edit: &dyn Fn(&mut TargetRequirements)| host.refuses(check(&host, edit), ProblemCode::Missing, words);
     lacks("has no pool", &|needs| needs.definition.pool = "other".to_owned());
     lacks("waits for the bridge", &|needs| needs.definition.card.as_mut().unwrap().awaits_bridge = true);
     lacks("has 32 TiB of memory", &|needs| needs.definition.memory_bytes = 32 << 40);

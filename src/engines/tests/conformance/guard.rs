@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, Outside};
+use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, OutsideAddress};
 use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, StoreKind};
 
 use crate::host::{Host, PROGRAM, fence, mac, make_template, require_root, output_of, vps, wait_until};
@@ -187,7 +187,7 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     // As after a failover, no phone at this address has been heard.
     assert!(!lab.carries(outside, "192.168.7.3:5060", SIP));
     let forwards = vec![Forward { protocol: Protocol::Udp, ports: PortRange::single(5_070), to_port: 5_060 }];
-    let forwards = vec![(address("10.9.0.1"), Outside { address: address("198.51.100.2"), forwards })];
+    let forwards = vec![(address("10.9.0.1"), OutsideAddress { address: address("198.51.100.2"), forwards })];
     lab.follow(Guard { forwards, ..opening(&[]) });
     wait_until("a phone behind a forward is called", || lab.carries(outside, "192.168.7.3:5060", SIP));
     wait_until("a forward at a host is reached", || lab.carries(outside, "198.51.100.2:5070", TEXT));

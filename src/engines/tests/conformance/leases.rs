@@ -9,7 +9,7 @@ use engine_protocol::fencing::{
     WatchMode, FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, WatchedServer,
 };
 use engine_protocol::{
-    AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Tenure,
+    AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Exclusivity,
 };
 use log_format::event::{AddressFilter, ProblemCode, StoreKind, VpsOption};
 use log_format::ids::{Epoch, HostId};
@@ -415,8 +415,8 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     require_root!();
     let mut host = host_with(&[1, 2]);
     let entry =
-        |(number, tenure)| Startable { fence: fence(number), definition: host.definition(number), tenure };
-    let changed = [(1, Tenure::Sole), (2, Tenure::Replicated)].map(entry).to_vec();
+        |(number, exclusivity)| Startable { fence: fence(number), definition: host.definition(number), exclusivity };
+    let changed = [(1, Exclusivity::Sole), (2, Exclusivity::Replicated)].map(entry).to_vec();
     host.ok(EngineRequest::Alone(AloneRequest::Prepare {
         changed,
         all: None,

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::process::Command;
 use std::time::Duration;
 
-use engine_protocol::{EndingCause, EngineRequest, EngineResponse, Pause, PoolFault, ServerLiveness, Liveness};
+use engine_protocol::{ExitCause, EngineRequest, EngineResponse, PauseReason, PoolFault, ServerLiveness, Liveness};
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{Host, POOL, fence, make_template, require_root, output_of, point, vps, wait_until};
@@ -39,7 +39,7 @@ pub(crate) fn liveness_once(
     found.unwrap()
 }
 
-pub(crate) fn causes(liveness: &ServerLiveness) -> Vec<EndingCause> {
+pub(crate) fn causes(liveness: &ServerLiveness) -> Vec<ExitCause> {
     liveness.endings.iter().map(|ending| ending.cause).collect()
 }
 
@@ -66,7 +66,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     assert!(liveness(&host, 1).is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty()));
     tell(&host, "echo cannot go on; exit 3");
     let ended = liveness_once(&host, 1, |server| server.ending_count == 1);
-    assert_eq!((ended.run_millis, causes(&ended)), (None, vec![EndingCause::Exit(3)]));
+    assert_eq!((ended.run_millis, causes(&ended)), (None, vec![ExitCause::Exit(3)]));
     assert_eq!(ended.last_output, ["line 3", "line 4", "line 5", "line 6", "cannot go on"]);
 
     let hog = "busybox dd if=/dev/zero of=/dev/null bs=900M count=1";
@@ -80,10 +80,10 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.kill_service();
     kill(&host.init(1));
     host.start_engine_service(&[]);
-    let (success, memory) = (EndingCause::Exit(0), EndingCause::OutOfMemory);
+    let (success, memory) = (ExitCause::Exit(0), ExitCause::OutOfMemory);
     assert_eq!(
         causes(&liveness_once(&host, 1, |server| server.ending_count == 6)),
-        [EndingCause::Exit(3), success, success, memory, memory, EndingCause::Signal(9)]
+        [ExitCause::Exit(3), success, success, memory, memory, ExitCause::Signal(9)]
     );
 
     host.start(1);
@@ -92,7 +92,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
     let _may_fail = host.order(EngineRequest::Start(fence(2), host.definition(2)));
     let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
-    assert_eq!((causes(&ended), ended.last_output), (vec![EndingCause::Exit(7)], vec!["no licence".into()]));
+    assert_eq!((causes(&ended), ended.last_output), (vec![ExitCause::Exit(7)], vec!["no licence".into()]));
     host.ok(EngineRequest::Wipe(fence(2)));
     host.start_engine_service(&[]);
     assert_eq!(all_liveness(&host).servers, []);
@@ -159,7 +159,7 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
 
     set_frozen(&host, 1, true);
     host.beside_service("mount -o remount,ro pools/spare/mount");
-    liveness_once(&host, 1, |server| server.pause == Some(Pause::Other));
+    liveness_once(&host, 1, |server| server.pause == Some(PauseReason::Other));
     await_fault(&host, "spare", Some(PoolFault::ReadOnly));
     set_frozen(&host, 1, false);
     host.beside_service("umount --lazy pools/spare/mount");

@@ -77,7 +77,7 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
     let expired = expired.iter().copied().map(point).collect();
     EngineRequest::Repository(
         to.clone(),
-        RepositoryRequest::Tidy { expired, may_create, care: Default::default() },
+        RepositoryRequest::Tidy { expired, may_create, maintenance: Default::default() },
     )
 }
 

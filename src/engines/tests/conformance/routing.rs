@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use engine_protocol::{
-    Claim, EngineRequest, EngineResponse, ForwardedServer, NicConfig, Outside, Routing, RoutingReport,
+    Claim, EngineRequest, EngineResponse, ForwardedServer, NicConfig, OutsideAddress, Routing, RoutingReport,
     RunConfig, TunnelledNetwork,
 };
 use log_format::event::{Forward, PortRange, ProblemCode, Protocol, StoreKind};
@@ -92,7 +92,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     let forwards = vec![Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 }];
     let server = ForwardedServer {
         address: [10, 9, 0, 2].into(),
-        outside: Outside { address: [198, 51, 100, 1].into(), forwards },
+        outside: OutsideAddress { address: [198, 51, 100, 1].into(), forwards },
         holder: ONE,
         is_at_host: true,
     };

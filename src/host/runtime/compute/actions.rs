@@ -110,7 +110,7 @@ fn within_level(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
         && !engines.host.views().compute.knows_phones_way()
     {
-        *result = Ok(Output::Tried(true));
+        *result = Ok(Output::TestBooted(true));
     }
     report
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse};
-use log_format::event::Absence;
+use log_format::event::LeaseAbsence;
 use node::HostOverview;
 use projections::decide::Report;
 use tokio::time::{sleep, timeout};
@@ -42,12 +42,12 @@ impl EngineHost {
             if timeout(LAST_COPIES_TIMEOUT, self.copy_last_writes()).await != Ok(true) {
                 tracing::warn!("has not copied the last writes of all servers");
             }
-            Absence::ShutDown
+            LeaseAbsence::ShutDown
         } else if has_leases && !is_answering {
             // The usual lease: a long one that the kernel never gets would only hold the failover up.
-            Absence::Stopped(0)
+            LeaseAbsence::Stopped(0)
         } else {
-            Absence::Stopped(self.long_lease_seconds)
+            LeaseAbsence::Stopped(self.long_lease_seconds)
         };
         self.tell(|reconciler, _, _| reconciler.leave(absence));
         drop(
@@ -57,14 +57,14 @@ impl EngineHost {
         let policy = self.host.views().compute.leases_of(self.local_host_id()).policy;
         let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
         match policy.absence {
-            Some(Absence::Stopped(_)) if has_leases && !(is_answering && is_granted) => tracing::error!(
+            Some(LeaseAbsence::Stopped(_)) if has_leases && !(is_answering && is_granted) => tracing::error!(
                 "the engine service has confirmed no long lease, so replicated servers leave the network; \
                  start palisade-engines and palisade again"
             ),
-            Some(Absence::Stopped(seconds)) => {
+            Some(LeaseAbsence::Stopped(seconds)) => {
                 tracing::info!("replicated servers run on for up to {seconds} s")
             }
-            Some(Absence::ShutDown) => {
+            Some(LeaseAbsence::ShutDown) => {
                 tracing::info!("has stopped its servers, since the machine shuts down")
             }
             None => return tracing::warn!("no majority answers, so servers with a lease get no long one"),

@@ -52,11 +52,11 @@ impl EngineHost {
 
     /// The step before a move stops its server.
     pub(super) async fn check_service(&self, job: JobId) -> Output {
-        let Some(moved) = self.moved_by(job) else { return Output::Tried(false) };
+        let Some(moved) = self.moved_by(job) else { return Output::TestBooted(false) };
         match self.reach_of(&moved).await {
             Reach::Outside => Output::Reached,
-            Reach::Nearby => Output::Tried(true),
-            Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => Output::Tried(false),
+            Reach::Nearby => Output::TestBooted(true),
+            Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => Output::TestBooted(false),
         }
     }
 

@@ -11,7 +11,7 @@ use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
-    Connection, EndingCause, EngineRequest, EngineResponse, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, Liveness,
+    Connection, ExitCause, EngineRequest, EngineResponse, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, Liveness,
 };
 use engines::Client;
 use futures_util::FutureExt;
@@ -380,7 +380,7 @@ impl ServiceMonitor {
                 ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_look) + LOOK_INTERVAL)
             {
                 let cause =
-                    if cause == EndingCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
+                    if cause == ExitCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
                 watched.uptime.see(Sign::Down(log_now.before(ago), cause), log_now.before(ago));
             }
             self.sensors.system_ended(&addresses, began);
@@ -559,11 +559,11 @@ async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(
 fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<VpsEndings> {
     let last = liveness.endings.last()?;
     let (code, cause_number) = match last.cause {
-        EndingCause::OutOfMemory => (EndingCode::OutOfMemory, None),
-        EndingCause::Exit(code) => (EndingCode::Exit, Some(code)),
-        EndingCause::Signal(number) => (EndingCode::Signal, Some(number)),
-        EndingCause::Reboot => (EndingCode::Reboot, None),
-        EndingCause::Unknown => (EndingCode::Unknown, None),
+        ExitCause::OutOfMemory => (EndingCode::OutOfMemory, None),
+        ExitCause::Exit(code) => (EndingCode::Exit, Some(code)),
+        ExitCause::Signal(number) => (EndingCode::Signal, Some(number)),
+        ExitCause::Reboot => (EndingCode::Reboot, None),
+        ExitCause::Unknown => (EndingCode::Unknown, None),
     };
     Some(VpsEndings {
         count: liveness.ending_count,

@@ -261,7 +261,7 @@ fn keeps_ending(liveness: &ServerLiveness) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use engine_protocol::{Ending, EndingCause};
+    use engine_protocol::{RunExit, ExitCause};
     use log_format::ids::VpsId;
 
     use super::*;
@@ -414,10 +414,10 @@ mod tests {
     #[test]
     fn a_server_keeps_ending_from_its_second_end_until_it_outlives_its_last_run_twice() {
         let with = |run, endings: &[(u64, u64)]| {
-            let ending = |(ago, ran): &(u64, u64)| Ending {
+            let ending = |(ago, ran): &(u64, u64)| RunExit {
                 ago_millis: ago * 1_000,
                 ran_millis: ran * 1_000,
-                cause: EndingCause::Exit(1),
+                cause: ExitCause::Exit(1),
             };
             keeps_ending(&ServerLiveness { endings: endings.iter().map(ending).collect(), ..liveness(run) })
         };

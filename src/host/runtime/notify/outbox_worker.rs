@@ -83,7 +83,7 @@ impl OutboxWorker {
                 reason,
             }
             .into(),
-            None => MessageFailed { attempt, setback, reason }.into(),
+            None => MessageFailed { attempt, scope: setback, reason }.into(),
         }
     }
 
@@ -96,7 +96,7 @@ impl OutboxWorker {
         Some(
             MessageFailed {
                 attempt,
-                setback: FailureScope::Message,
+                scope: FailureScope::Message,
                 reason: Text::new(INTERRUPTED_ATTEMPT_REASON),
             }
             .into(),

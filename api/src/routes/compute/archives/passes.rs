@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api_types::compute::{MovedIn, TaskState, VpsTaskStarted};
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{ArchiveSession, Arrival};
+use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
 use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, VpsSpec};
 use log_format::ids::VpsId;
@@ -38,7 +38,7 @@ pub(super) fn spec_of_machine(name: String) -> VpsSpec {
         name,
         partition: SYSTEM.to_owned(),
         engine: EngineKind::Lxc,
-        origin: Arrival::ORIGIN.to_owned(),
+        origin: ImportResult::ORIGIN.to_owned(),
         memory_bytes: USUAL_MEMORY_BYTES,
         may_emulate: false,
         grace_seconds: GRACE_SECONDS,
@@ -94,7 +94,7 @@ impl Steps<'_> {
     }
 
     /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
-    async fn give_card(&self, wanted: NicRequest, arrival: &Arrival, notes: &mut Vec<String>) {
+    async fn give_card(&self, wanted: NicRequest, arrival: &ImportResult, notes: &mut Vec<String>) {
         let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
         if let (None, Some(former)) = (wanted.address, arrival.address) {
             let request = NicRequest { address: Some(former), ..wanted.clone() };
@@ -119,7 +119,7 @@ fn refusal<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
     result.err().map(|error| format!("{what}: {}", error.detail()))
 }
 
-fn shown(arrival: &Arrival) -> MovedIn {
+fn shown(arrival: &ImportResult) -> MovedIn {
     MovedIn {
         changes: arrival.changes.iter().map(|line| escape_for_display(line)).collect(),
         ..MovedIn::default()
@@ -131,7 +131,7 @@ fn shown(arrival: &Arrival) -> MovedIn {
 pub(super) async fn settle(
     (app, write): (&App, IdempotentWrite),
     started: VpsTaskStarted,
-    arrival: &Arrival,
+    arrival: &ImportResult,
     Choices { card, has_memory }: Choices,
 ) -> VpsTaskStarted {
     let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
@@ -156,7 +156,7 @@ fn check_server(app: &App, id: VpsId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let vps = compute.vps(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
     let name = &vps.profile.name;
-    let detail = if vps.profile.origin != Arrival::ORIGIN {
+    let detail = if vps.profile.origin != ImportResult::ORIGIN {
         format!("{name} has not moved in from a machine, so it takes no second pass; import under a new name")
     } else if vps.is_on {
         format!(

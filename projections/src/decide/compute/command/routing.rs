@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, Opening, PortRange, Protocol, VpsNetwork,
+    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, PortRange, Protocol, VpsNetwork,
 };
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
@@ -42,7 +42,7 @@ pub enum RoutingCommand {
     /// Put all forwards of a server at this address; without one, at that of its host.
     MoveForwards(VpsId, Option<IpAddr>),
     /// Set what the servers of the network with this name reach of hosts and private networks.
-    SetReach(String, Vec<Opening>),
+    SetReach(String, Vec<ReachRule>),
     /// Change who may reach which port of a server.
     ChangePorts(VpsId, PortsChange),
     /// Change the encryption of the tunnels.

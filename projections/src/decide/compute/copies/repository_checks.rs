@@ -1,6 +1,6 @@
 //! When a repository's data is read, and what its checks have found.
 
-use engine_protocol::{DAMAGE_PREFIX, RepositoryCare};
+use engine_protocol::{DAMAGE_PREFIX, RepositoryMaintenance};
 use log_format::event::{
     DataShare, Dataset, Integrity, JobKind, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
 };
@@ -64,12 +64,12 @@ impl RepositoryChecks {
 
 impl Compute {
     /// How the task that is at work tidies a repository.
-    pub fn care_of(&self, state: &RepositoryState) -> RepositoryCare {
+    pub fn maintenance_of(&self, state: &RepositoryState) -> RepositoryMaintenance {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
         let is_wanted =
             state.tidied_at.is_some() && (self.restore_test_cycle().is_some() || state.checks.damage().is_some());
-        RepositoryCare { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
+        RepositoryMaintenance { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
     }
 
     /// The data of a repository that is to be read now.

@@ -49,14 +49,14 @@ impl Rules<'_> {
         let name = self.compute.subject_of(point).name;
         let was_reached = self.compute.facts(point).is_some_and(|facts| facts.was_reached);
         let found = job.output_of(Step::Try)?;
-        if was_reached && *found == Output::Tried(true) {
+        if was_reached && *found == Output::TestBooted(true) {
             let detail = format!(
                 "the copy started, but answered no SIP from outside its subnet, which {name} did when it was \
                  copied; look at the firewall and the routes that it sets up at its start"
             );
             return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        if *found != Output::Tried(false) || !self.compute.expects_sip(point) {
+        if *found != Output::TestBooted(false) || !self.compute.expects_sip(point) {
             return None;
         }
         let when = if self.compute.answered_sip(point) {

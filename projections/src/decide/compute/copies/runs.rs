@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::event::{
     BackupExclusion, Destination, Event, JobKind, JobOutcome, Limiter, LinkJudged, PoolRef, Problem,
-    ProblemCode, RunClaimed, Skip, SnapshotPurpose, VpsChanged, VpsSpec,
+    ProblemCode, RunClaimed, SkipReason, SnapshotPurpose, VpsChanged, VpsSpec,
 };
 use log_format::ids::{RunId, VpsId};
 use log_format::time::Timestamp;
@@ -201,8 +201,8 @@ impl Rules<'_> {
         let skip = self
             .compute
             .is_still_running(plan)
-            .then_some(Skip::StillRunning)
-            .or(is_late.then_some(Skip::TooLate));
+            .then_some(SkipReason::StillRunning)
+            .or(is_late.then_some(SkipReason::TooLate));
         Some(self.run_claimed_events(plan, Some(slot), missed, skip))
     }
 
@@ -211,7 +211,7 @@ impl Rules<'_> {
         plan: &ScheduleState,
         slot: Option<Timestamp>,
         missed: u32,
-        skip: Option<Skip>,
+        skip: Option<SkipReason>,
     ) -> Vec<Event> {
         let selected = || self.compute.servers().filter(|vps| skip.is_none() && plan.selects(vps));
         let purpose = purpose_of(plan, &plan.schedule.destination);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Absence, Condition, Event, FailoverMode, Feature, JobKind, LeasePolicy, LeasePolicySet, LeasesWaived,
+    LeaseAbsence, Condition, Event, FailoverMode, Feature, JobKind, LeasePolicy, LeasePolicySet, LeasesWaived,
     SnapshotPurpose, Step,
 };
 use log_format::ids::{HostId, VpsId};
@@ -138,7 +138,7 @@ impl Compute {
     /// start it again.
     fn is_off_for_certain(&self, vps: &Vps) -> bool {
         (!vps.is_on && vps.is_reconciled && matches!(vps.condition.0, Condition::Stopped(_)))
-            || self.leases_of(vps.place.host).policy.absence == Some(Absence::ShutDown)
+            || self.leases_of(vps.place.host).policy.absence == Some(LeaseAbsence::ShutDown)
     }
 
     /// The length of a host's leases. A new host has them a moment before the log has their terms.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{
-    Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, Opening, Privilege, PublicAddressesFound,
+    Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, ReachRule, Privilege, PublicAddressesFound,
     VpsNetwork,
 };
 use log_format::ids::HostId;
@@ -21,12 +21,12 @@ impl Compute {
     }
 
     /// What is open to the servers of a network.
-    pub fn reaches_of(&self, network: &VpsNetwork) -> &[Opening] {
+    pub fn reaches_of(&self, network: &VpsNetwork) -> &[ReachRule] {
         self.reaches.get(&network.name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
     }
 
     /// What is open to a server, from one of its addresses or another.
-    pub(super) fn openings_of<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = &'a Opening> {
+    pub(super) fn openings_of<'a>(&'a self, vps: &'a Vps) -> impl Iterator<Item = &'a ReachRule> {
         self.networks_of(&vps.profile).flat_map(|network| self.reaches_of(network))
     }
 
@@ -70,8 +70,8 @@ impl Compute {
     /// Opens to the networks in use what their trunks and phones may depend on. In a private network
     /// that can be anything, such as the database with the accounts.
     pub(in crate::decide::compute) fn keep_paths_of_calls(&mut self) {
-        let calls = Opening { target: OpenTarget::Hosts, ports: OpenPorts::Calls };
-        let private = Opening { target: OpenTarget::Private, ports: OpenPorts::All };
+        let calls = ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::Calls };
+        let private = ReachRule { target: OpenTarget::Private, ports: OpenPorts::All };
         let needs = |network: &VpsNetwork| {
             self.servers_on(network).next()?;
             let is_translated = self.is_translated(network);
@@ -86,13 +86,13 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn set_reach(&self, name: &str, reaches: Vec<Opening>) -> Decided {
+    pub(in crate::decide::compute) fn set_reach(&self, name: &str, reaches: Vec<ReachRule>) -> Decided {
         let network = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
         allow(self.is_provider(), "only the provider opens the hosts and private networks")?;
         let reaches = Vec::from_iter(BTreeSet::from_iter(reaches));
-        if let Some(extra) = reaches.get(Opening::MAX) {
-            let advice = format!("is one too many; name up to {}, or a wider range", Opening::MAX);
+        if let Some(extra) = reaches.get(ReachRule::MAX) {
+            let advice = format!("is one too many; name up to {}, or a wider range", ReachRule::MAX);
             return Err(Refused::invalid("reaches", &extra.to_string(), advice));
         }
         let is_new = reaches != self.compute.reaches_of(network);
@@ -122,18 +122,18 @@ impl Rules<'_> {
     /// The events that open each service to the network of its guest. A network that would get too
     /// many openings gets one for all hosts, so that no service is cut.
     fn open_services(&self, in_use: &[(IpAddr, SocketAddr)]) -> Vec<Event> {
-        let mut wanted = BTreeMap::<&str, (&VpsNetwork, BTreeSet<Opening>)>::new();
+        let mut wanted = BTreeMap::<&str, (&VpsNetwork, BTreeSet<ReachRule>)>::new();
         for (guest, service) in in_use {
             let Some(network) = self.compute.network_with(*guest) else { continue };
             let (_, added) = wanted.entry(&network.name).or_insert_with(|| (network, BTreeSet::new()));
-            added.insert(Opening::of(service.ip(), service.port()));
+            added.insert(ReachRule::of(service.ip(), service.port()));
         }
-        let event = |(network, mut reaches): (&VpsNetwork, BTreeSet<Opening>)| {
+        let event = |(network, mut reaches): (&VpsNetwork, BTreeSet<ReachRule>)| {
             let before = self.compute.reaches_of(network);
             reaches.extend(before);
-            if Opening::MAX < reaches.len() {
-                reaches = BTreeSet::from_iter(before.iter().copied().take(Opening::MAX - 1));
-                reaches.insert(Opening { target: OpenTarget::Hosts, ports: OpenPorts::All });
+            if ReachRule::MAX < reaches.len() {
+                reaches = BTreeSet::from_iter(before.iter().copied().take(ReachRule::MAX - 1));
+                reaches.insert(ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::All });
             }
             let reaches = Vec::from_iter(reaches);
             (reaches != before).then(|| NetworkReachSet { name: network.name.clone(), reaches }.into())

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{Absence, FenceStage, Forwards, JobOutcome, VpsNetwork};
+use log_format::event::{LeaseAbsence, FenceStage, Forwards, JobOutcome, VpsNetwork};
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 
@@ -53,7 +53,7 @@ impl Compute {
 
     /// Whether a host can run servers, and Palisade has not stopped there in order.
     pub(in crate::decide::compute) fn should_answer(&self, host: HostId) -> bool {
-        self.host(host).is_some() && !matches!(self.leases_of(host).policy.absence, Some(Absence::Stopped(_)))
+        self.host(host).is_some() && !matches!(self.leases_of(host).policy.absence, Some(LeaseAbsence::Stopped(_)))
     }
 
     /// The hosts that should answer and do not, each with the time at which it was last heard.

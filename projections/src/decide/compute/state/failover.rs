@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Absence, LeasePolicy};
+use log_format::event::{LeaseAbsence, LeasePolicy};
 use log_format::ids::{HostId, JobId, VpsId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -45,8 +45,8 @@ impl HostLeases {
     /// The lease that the host took when Palisade stopped in order; zero if it took none.
     pub fn long_lease(&self) -> Duration {
         match self.policy.absence {
-            Some(Absence::Stopped(seconds)) => Duration::from_secs(seconds.into()),
-            Some(Absence::ShutDown) | None => Duration::ZERO,
+            Some(LeaseAbsence::Stopped(seconds)) => Duration::from_secs(seconds.into()),
+            Some(LeaseAbsence::ShutDown) | None => Duration::ZERO,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{
     Actor, Destination, JobKind, JobOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
-    Skip, Source, Step, Subject, Transfer, VpsSpec,
+    SkipReason, Source, Step, Subject, Transfer, VpsSpec,
 };
 use log_format::ids::{CommandId, Epoch, HostId, ImageId, JobId, RecoveryPointId, RunId, VpsId};
 use log_format::time::Timestamp;
@@ -301,7 +301,7 @@ pub struct Run {
     /// How many earlier run times were missed because the cluster had no leader.
     pub missed: u32,
     /// Why the run was skipped; `None`: it was not.
-    pub skip: Option<Skip>,
+    pub skip: Option<SkipReason>,
     /// The schedule's destination and bandwidth limit (Mbit/s) when the run started.
     pub settings: (Destination, Option<u32>),
     /// When the run started.

@@ -66,7 +66,7 @@ pub(in crate::decide::compute) struct KeptNetwork {
     #[serde(default)]
     pub(in crate::decide::compute) fence: Option<NetworkFence>,
     #[serde(default)]
-    pub(in crate::decide::compute) reaches: Vec<log_format::event::Opening>,
+    pub(in crate::decide::compute) reaches: Vec<log_format::event::ReachRule>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Keeps a server's forwards and names in its settings, and in those of its copies.
 
 use log_format::event::{
-    CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, Outside,
+    CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, OutsideAddress,
     RecoveryPoint, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, VpsOption, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
@@ -93,7 +93,7 @@ impl Compute {
             forwards.retain(|other| other != forward);
             forwards.extend(is_added.then_some(*forward));
             forwards.sort();
-            let outside = Outside { address: *at, forwards };
+            let outside = OutsideAddress { address: *at, forwards };
             own.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
         });
         if !is_added {

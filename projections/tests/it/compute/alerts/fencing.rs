@@ -53,7 +53,7 @@ fn ask(scene: &mut Scene, answers: bool) {
 }
 
 fn stop_palisade(scene: &mut Scene) {
-    scene.cluster.promise(ONE, Some(Absence::Stopped(3_600)));
+    scene.cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
     scene.cluster.lose(ONE);
 }
 
@@ -67,7 +67,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
     let failures: [Failure; 4] = [
         (AlertKind::HostInactive, |scene| scene.cluster.lose(ONE)),
         (AlertKind::HostInactive, |scene| {
-            scene.cluster.promise(ONE, Some(Absence::Stopped(10)));
+            scene.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
             scene.cluster.lose(ONE);
         }),
         (AlertKind::EnginesDown, |scene| _ = scene.cluster.report(ONE, Report::Capabilities(None, 20))),

@@ -174,7 +174,7 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
     let attempt = Attempt { message, number: 1, host: ONE };
     let reason = Text::new(b"connection refused");
     scene.submit(ONE, MessageClaimed { attempt });
-    scene.submit(ONE, MessageFailed { attempt, setback: FailureScope::Server, reason });
+    scene.submit(ONE, MessageFailed { attempt, scope: FailureScope::Server, reason });
     assert_eq!(reach(&scene), (false, true, true));
     scene.cluster.world.pass(60);
     let attempt = Attempt { number: 2, ..attempt };

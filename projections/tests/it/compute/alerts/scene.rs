@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Connection, Fill, Gauges, PoolLiveness};
+use engine_protocol::{Connection, LimitUsage, Gauges, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
 use projections::alerts::{
     Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open, own_findings,
@@ -146,8 +146,8 @@ fn healthy(now: Timestamp) -> HostStatus {
 }
 
 /// So many percent of a limit of 1 GiB, or of as many processes.
-pub(super) const fn filled(percent: u64) -> Option<Fill> {
-    Some(Fill { used: (percent << 30).div_ceil(100), limit: 1 << 30 })
+pub(super) const fn filled(percent: u64) -> Option<LimitUsage> {
+    Some(LimitUsage { used: (percent << 30).div_ceil(100), limit: 1 << 30 })
 }
 
 /// The facts about a server at which everything works.

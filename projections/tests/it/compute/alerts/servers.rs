@@ -37,7 +37,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::SlowLink, |scene| copy_with(scene, Ok(sent(SLOW))), run),
     (AlertKind::CycleTooShort, copy_for_two_cycles, finish_and_run),
     (AlertKind::JobEmpty, delete_the_only_server_of_a_job, |scene| _ = scene.cluster.create(new("next"))),
-    (AlertKind::CheckFailed, fail_a_restore_test, |scene| scene.cluster.back_up(true, Ok(Output::Tried(true)))),
+    (AlertKind::CheckFailed, fail_a_restore_test, |scene| scene.cluster.back_up(true, Ok(Output::TestBooted(true)))),
     (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
     (
         AlertKind::CephOrphans,

@@ -57,7 +57,7 @@ fn fail_to_send_a_mail(scene: &mut Scene) {
     let message = scene.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
     let (attempt, reason) = (Attempt { message, number: 1, host: ONE }, Text::new(b"550 no such user"));
     scene.submit(ONE, MessageClaimed { attempt });
-    scene.submit(ONE, MessageFailed { attempt, setback: FailureScope::Final, reason });
+    scene.submit(ONE, MessageFailed { attempt, scope: FailureScope::Final, reason });
 }
 
 fn retry(scene: &mut Scene) {

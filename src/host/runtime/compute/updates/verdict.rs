@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use engine_protocol::HealthCheckResult;
-use log_format::event::{CommandRun, Serving};
+use log_format::event::{CommandRun, ServiceBeforeUpdate};
 use log_format::time::Timestamp;
 use sensors::service::{Summary, Trunk, TrunkState};
 
@@ -14,9 +14,9 @@ const BOOT_LIMIT_DIVISOR: u32 = 2;
 /// How long trunks and phones get beyond that. Asterisk repeats a failed REGISTER after a minute.
 const PEERS_LIMIT: Duration = Duration::from_secs(60);
 
-pub(super) fn serving(answers: bool, summary: &Summary) -> Serving {
+pub(super) fn serving(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
     let outcomes = &summary.outcomes;
-    Serving {
+    ServiceBeforeUpdate {
         answers,
         trunks: registered(summary, None),
         phones: summary.known_phones.saturating_sub(summary.unreachable),
@@ -34,7 +34,7 @@ fn registered(summary: &Summary, since: Option<Timestamp>) -> u32 {
 
 /// The wait for one server.
 pub(super) struct Wait {
-    before: Serving,
+    before: ServiceBeforeUpdate,
     check_limit: Duration,
     /// When the PBX was first seen to be away. A registration from before that proves nothing.
     silent_at: Option<Timestamp>,

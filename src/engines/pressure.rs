@@ -3,16 +3,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use engine_protocol::audio::Strain;
+use engine_protocol::audio::ResourcePressure;
 
 use crate::cgroups::Cgroup;
 use crate::process::TICK_MILLIS;
 
 /// `folder` finds a container's cgroup of a controller, and `snmp` is its file `net/snmp`.
-pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path) -> Strain {
+pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path) -> ResourcePressure {
     let read = |controller, file, name| number_after(&folder(controller)?.join(file), name);
     let v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
-    Strain {
+    ResourcePressure {
         throttled: v1.or_else(|| read("", "cpu.stat", "throttled_usec ")).unwrap_or(0),
         cpu_pressure: read("", "cpu.pressure", "total=").unwrap_or(0),
         memory_pressure: read("", "memory.pressure", "total=").unwrap_or(0),
@@ -23,16 +23,16 @@ pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path
 }
 
 /// A machine without a cgroup of version 2 gets the figures of the whole host.
-pub(crate) fn of_machine(cgroup: &Cgroup) -> Strain {
+pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
     let pressure = |name| {
         let own = cgroup.file(&format!("{name}.pressure"));
         number_after(&own.unwrap_or_else(|| Path::new("/proc/pressure").join(name)), "total=").unwrap_or(0)
     };
-    Strain {
+    ResourcePressure {
         cpu_pressure: pressure("cpu"),
         memory_pressure: pressure("memory"),
         steal: steal().unwrap_or(0),
-        ..Strain::default()
+        ..ResourcePressure::default()
     }
 }
 
