@@ -61,7 +61,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
         "allowed" => list(views.denylist.allowed(now).map(|(network, row)| allowed(network, row))),
         "attacks" => {
             let newest = views.attacks.clone().into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
-            list(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.circumstances)))
+            list(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)))
         }
         "notes" => list(views.notes.newest_first(now).map(|row| note(row, &cluster))),
         "history" => list(views.history.counts().map(|count| {

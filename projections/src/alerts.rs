@@ -39,7 +39,7 @@ use log_format::time::Timestamp;
 
 pub use self::affected::{Affected, FailoverOutcome, affected, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::fraud::{is_thief, origin_of_fraud};
+pub use self::fraud::{is_fraud_source, origin_of_fraud};
 pub use self::list::{findings, is_orphan, open, open_about, recorded};
 pub use self::own::{
     FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
@@ -60,13 +60,13 @@ const MAX_NAMED_SERVERS: usize = 12;
 
 /// What an alert is about, with the host and the server that belong to it.
 #[derive(Debug, Clone)]
-pub struct About {
+pub struct AlertTarget {
     subject: AlertSubject,
     host: Option<HostId>,
     server: Option<Subject>,
 }
 
-impl About {
+impl AlertTarget {
     /// Something that is on no single host.
     pub fn named(kind: SubjectKind, id: &str, name: &str) -> Self {
         Self { subject: AlertSubject { kind, id: id.to_owned(), name: cut(name) }, host: None, server: None }
@@ -134,7 +134,7 @@ pub fn with_error(alert: Alert, error: &str) -> Alert {
 }
 
 /// Whether the log has an open alert of one of these kinds about a subject.
-fn is_open(views: &ReadModels, about: &About, kinds: &[AlertKind]) -> bool {
+fn is_open(views: &ReadModels, about: &AlertTarget, kinds: &[AlertKind]) -> bool {
     kinds.iter().any(|kind| views.mail.alerts.get(&about.id(*kind)).is_some())
 }
 
@@ -202,7 +202,7 @@ mod tests {
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
         let subject = |(name, partition)| Subject { id: VpsId::new([1; 16]), name, partition };
-        let alert = About::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
+        let alert = AlertTarget::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
         Alert { servers: servers.map(subject).collect(), ..with_error(alert, "no route") }
     }
 

@@ -17,7 +17,7 @@ mod who;
 pub use crate::action::Target;
 pub(crate) use carried::Carried;
 pub use change::Change;
-pub use filter::{Filter, Reader, Sought, kept_since};
+pub use filter::{Filter, Reader, SearchTerm, kept_since};
 pub use record::{Outcome, Record, Request};
 pub use search::{Entry, Found, Index, Log, Query, Span};
 pub use values::Values;

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Channel, Compute, FailoverHold, Follows, ManualReason, Survival, Vps};
+use crate::decide::{Channel, Compute, FailoverHold, AddressFailover, ManualReason, Survival, Vps};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// Below so many voters, the cluster has no leases and does not outlast its first host.
@@ -384,7 +384,7 @@ fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, vps: &Vps) -> Option<Gap
     if compute.forwards_of(vps.id).is_some_and(|own| own.host.is_some()) {
         return Some(GapKind::ForwardAtHost);
     }
-    let stays = compute.move_warnings(vps).iter().any(|(_, network)| compute.follows(network) == Follows::No);
+    let stays = compute.move_warnings(vps).iter().any(|(_, network)| compute.follows(network) == AddressFailover::No);
     stays.then_some(GapKind::AddressStays)
 }
 

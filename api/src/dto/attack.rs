@@ -5,7 +5,7 @@ pub(crate) use api_types::cluster::HostName;
 use api_types::protection::{Attack, AttackSource};
 use log_format::ids::HostId;
 use projections::decide::Endpoints;
-use projections::read::{AttackRow, Circumstances, SourceRow};
+use projections::read::{AttackRow, AttackContext, SourceRow};
 
 use super::endpoint::Named;
 use super::shown;
@@ -18,7 +18,7 @@ pub(crate) fn attack(
     row: &AttackRow,
     view: &ClusterView,
     endpoints: &Endpoints,
-    then: &Circumstances,
+    then: &AttackContext,
 ) -> Attack {
     let AttackRow {
         id,

@@ -56,7 +56,7 @@ pub(crate) fn explanation(
     let attacks = explanation
         .attacks
         .iter()
-        .map(|row| attack(row, around.view, &views.endpoints, &views.circumstances));
+        .map(|row| attack(row, around.view, &views.endpoints, &views.attack_context));
     let known_source_rows = explanation.known_sources.iter().take(MAX_SHOWN);
     let (decision, until) = decision(explanation.ruling.verdict);
     Explanation {

@@ -13,7 +13,7 @@ use log_format::event::{
 use log_format::ids::{LogIndex, Position};
 use projections::decide::Endpoints;
 use projections::read::AttackRow;
-use projections::read::Circumstances;
+use projections::read::AttackContext;
 use serde::Serialize;
 
 use super::attack::attack;
@@ -48,7 +48,7 @@ pub(crate) fn messages<'a>(
     index: LogIndex,
     envelope: &'a Envelope,
     (around, endpoints): (Surroundings<'a>, &'a Endpoints),
-    then: &'a Circumstances,
+    then: &'a AttackContext,
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
     (0..).zip(&envelope.events).filter_map(move |(ordinal, recorded)| {
         let entry = Entry { index, envelope };

@@ -36,7 +36,7 @@ pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp)
         latest_blocks: latest.iter().map(|row| block(Facts::of_row(row), around)).collect(),
         latest_attacks: latest_attacks
             .iter()
-            .map(|row| attack(row, cluster, &views.endpoints, &views.circumstances))
+            .map(|row| attack(row, cluster, &views.endpoints, &views.attack_context))
             .collect(),
     }
 }

@@ -3,7 +3,7 @@
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::decide::Endpoints;
-use projections::read::{AttackFilter, AttackLog, Circumstances, KnownNames};
+use projections::read::{AttackFilter, AttackLog, AttackContext, KnownNames};
 use serde::Deserialize;
 
 use super::call::Call;
@@ -31,7 +31,7 @@ pub(super) struct AttackQuery {
     pub(super) filter: AttackFilter,
     pub(super) cluster: ClusterView,
     pub(super) endpoints: Endpoints,
-    pub(super) then: Circumstances,
+    pub(super) then: AttackContext,
     as_of: LogIndex,
     now: Timestamp,
 }
@@ -62,11 +62,11 @@ impl AttackQuery {
         let is_own = |name: &str| rights.reaches(name);
         let (attacks, (endpoints, systems, then), applied) = context.view(|views| {
             let seen = match rights.reaches(projections::decide::SYSTEM) {
-                true => (views.endpoints.clone(), None, views.circumstances.clone()),
+                true => (views.endpoints.clone(), None, views.attack_context.clone()),
                 false => (
                     views.owners().endpoints(is_own),
                     Some(views.owners().systems(is_own)),
-                    Circumstances::unknown(),
+                    AttackContext::unknown(),
                 ),
             };
             (views.attacks.clone(), seen, views.applied())

@@ -18,7 +18,7 @@ use log_format::envelope::Envelope;
 use log_format::event::Privilege;
 use log_format::ids::{LogIndex, Position};
 use projections::decide::{Endpoints, Rights};
-use projections::read::{Circumstances, EntryFilter, SortOrder};
+use projections::read::{AttackContext, EntryFilter, SortOrder};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -233,7 +233,7 @@ impl EventStream {
                         (
                             views.settings.current().block_threshold,
                             views.endpoints.clone(),
-                            views.circumstances.clone(),
+                            views.attack_context.clone(),
                         )
                     };
                     let around = Surroundings { threshold, view: &view };
@@ -262,7 +262,7 @@ impl EventStream {
         &self,
         (index, envelope, whole): (LogIndex, &Envelope, Option<sse::Event>),
         around: (Surroundings<'_>, &Endpoints),
-        then: &Circumstances,
+        then: &AttackContext,
     ) -> Result<(), Ended> {
         let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);
         let mut wanted = live::messages(index, envelope, around, then)

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::{AlertsEnded, AlertsRaised, Condition, JobKind};
 use log_format::ids::HostId;
-use projections::alerts::{About, AlertKind, Findings, Tracker, with_servers};
+use projections::alerts::{AlertTarget, AlertKind, Findings, Tracker, with_servers};
 use projections::decide::{CommandBody, ComputeCommand, Job, MAX_RESTARTS_WHEN_SILENT, Report};
 use serde_json::{Value, json};
 
@@ -115,7 +115,7 @@ impl Watcher {
         let (world, mut findings) = (&self.host.world, Findings::default());
         world.advance(Duration::from_secs(seconds));
         for name in silent {
-            let about = About::server(world.views().compute.named(name).unwrap());
+            let about = AlertTarget::server(world.views().compute.named(name).unwrap());
             findings.add(
                 about.alert(AlertKind::ServerSilent, &format!("{name} is silent"), "restart it"),
                 is_explained,
@@ -216,7 +216,7 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
         let compute = &host.world.views().compute;
         let place = &compute.named("pbx1").unwrap().place;
         let alert =
-            About::pool(place.host, &place.pool).alert(AlertKind::PoolGone, "the pool is gone", "mount it");
+            AlertTarget::pool(place.host, &place.pool).alert(AlertKind::PoolGone, "the pool is gone", "mount it");
         log_format::event::Alert { reporter: Some(place.host), ..with_servers(alert, compute.servers()) }
     };
     host.world.submit_command(CommandBody::mail(AlertsRaised { alerts: vec![gone], is_silenced: false }));

@@ -2,9 +2,9 @@
 
 use log_format::outcomes::{AudioOutcomes, Outcome};
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 
-pub(super) fn of_server(about: &About, outcomes: &AudioOutcomes, findings: &mut Findings) {
+pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
     let remedy =
         format!("`palisade server calls {} --bad` has the calls and the evidence", about.subject.name);
     for (kind, outcome, side) in [
@@ -16,13 +16,13 @@ pub(super) fn of_server(about: &About, outcomes: &AudioOutcomes, findings: &mut 
     }
 }
 
-pub(super) fn of_uplink(about: &About, outcome: &Outcome<u32>, findings: &mut Findings) {
+pub(super) fn of_uplink(about: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
     find(about, (AlertKind::AudioUplink, outcome), ("its uplink", remedy), findings);
 }
 
 fn find(
-    about: &About,
+    about: &AlertTarget,
     (kind, outcome): (AlertKind, &Outcome<u32>),
     (side, remedy): (&str, &str),
     findings: &mut Findings,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{Alert, CertificateFailed, SubjectKind};
 
-use super::{About, AlertKind, Findings, with_error};
+use super::{AlertTarget, AlertKind, Findings, with_error};
 use crate::decide::Certificate;
 use crate::read::{Hosting, moment};
 
@@ -18,7 +18,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for own in shown.compute.certificates().filter(is_needed) {
         let Some(name) = own.names.first() else { continue };
         let about =
-            || own.server.map_or_else(|| About::named(SubjectKind::Cluster, name, name), About::server);
+            || own.server.map_or_else(|| AlertTarget::named(SubjectKind::Cluster, name, name), AlertTarget::server);
         match (not_issued(shown, own, name, about), own.installed().map(|own| &own.problem)) {
             (Some(alert), _) => findings.found.push(alert),
             (None, Some(Some(problem))) => {
@@ -43,7 +43,7 @@ fn not_issued(
     shown: Hosting<'_>,
     own: Certificate<'_>,
     name: &str,
-    about: impl Fn() -> About,
+    about: impl Fn() -> AlertTarget,
 ) -> Option<Alert> {
     let failed = own.record.failed.as_ref();
     let (kind, text) = match &own.record.issued {

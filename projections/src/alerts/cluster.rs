@@ -1,6 +1,6 @@
 //! The troubles of the whole cluster: its leader, settings, feeds, outbox and licence.
 
-use super::{About, AlertKind};
+use super::{AlertTarget, AlertKind};
 use crate::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
 use crate::read::ReadModels;
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
@@ -12,7 +12,7 @@ use crate::cluster_view::ClusterView;
 pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
     let text = "the cluster has no leader: nothing can be changed";
     let remedy = "bring back the hosts that `palisade cluster status` shows as missing";
-    cluster.leader.is_none().then(|| About::cluster().alert(AlertKind::NoLeader, text, remedy))
+    cluster.leader.is_none().then(|| AlertTarget::cluster().alert(AlertKind::NoLeader, text, remedy))
 }
 
 impl ClusterView {
@@ -29,7 +29,7 @@ impl ClusterView {
 }
 
 pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
-    let (about, settings) = (About::cluster(), views.settings.current());
+    let (about, settings) = (AlertTarget::cluster(), views.settings.current());
     let watching = (settings.mode == EnforcementMode::Watch).then(|| {
         about.alert(
             AlertKind::WatchOnly,
@@ -70,7 +70,7 @@ fn unsent(views: &ReadModels) -> Option<Alert> {
     }
     let remedy = "`palisade mail queue` says why";
     (!troubles.is_empty())
-        .then(|| About::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy))
+        .then(|| AlertTarget::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy))
 }
 
 fn rate_limited(customer: &str) -> Alert {
@@ -78,7 +78,7 @@ fn rate_limited(customer: &str) -> Alert {
         "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
          them are sent when that hour is over"
     );
-    let about = About::named(SubjectKind::Cluster, customer, customer);
+    let about = AlertTarget::named(SubjectKind::Cluster, customer, customer);
     about.alert(AlertKind::AlertsRateLimited, &text, "`palisade alerts` lists all that are open")
 }
 
@@ -88,7 +88,7 @@ fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
     let verb = if state == LicenseState::Expiring { "expires" } else { "expired" };
     let text = format!("the licence {verb} on {:.10}", license.terms.expires_at.to_string());
     let remedy = "`palisade license show` has its terms, and `palisade update-license` renews it";
-    (state != LicenseState::Valid).then(|| About::cluster().alert(AlertKind::License, &text, remedy))
+    (state != LicenseState::Valid).then(|| AlertTarget::cluster().alert(AlertKind::License, &text, remedy))
 }
 
 fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
@@ -101,6 +101,6 @@ fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
         (None, _) => return None,
     };
     let name = name.visible();
-    let (about, text) = (About::named(SubjectKind::Feed, &name, &name), format!("feed {name}: {trouble}"));
+    let (about, text) = (AlertTarget::named(SubjectKind::Feed, &name, &name), format!("feed {name}: {trouble}"));
     Some(Alert { since, ..about.alert(AlertKind::FeedFailing, &text, "`palisade feeds list` shows it") })
 }

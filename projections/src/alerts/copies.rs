@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{About, AlertKind, Findings, with_error, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Job, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Vps};
 use crate::times::DAY;
 use log_format::event::{
@@ -31,7 +31,7 @@ pub(super) fn find(
     for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
         let (name, kind) =
             (&plan.schedule.name, if plan.is_replication() { "replication" } else { "backup" });
-        let about = About::named(SubjectKind::Job, &format!("{kind}/{name}"), name);
+        let about = AlertTarget::named(SubjectKind::Job, &format!("{kind}/{name}"), name);
         let command = if plan.is_replication() { "replication" } else { "backup job" };
         let remedy = format!("`palisade {command} show {name}` has its runs");
         let alert = |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
@@ -87,7 +87,7 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
         );
         remedy = format!("{remedy}. `palisade backup restore {id} --replace` gives {name} that data back");
     }
-    let alert = About::named(SubjectKind::Server, &subject.id.to_string(), name).alert(
+    let alert = AlertTarget::named(SubjectKind::Server, &subject.id.to_string(), name).alert(
         AlertKind::LeftBehind,
         &text,
         &remedy,
@@ -102,7 +102,7 @@ fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     let (name, servers) = (pools.first()?, BTreeSet::from_iter(all.iter().map(|(vps, _)| vps)).len());
     let whose = if servers == 1 { "a server".to_owned() } else { format!("{servers} servers") };
     let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
-    let (about, kind) = (About::cluster(), AlertKind::CephOrphans);
+    let (about, kind) = (AlertTarget::cluster(), AlertKind::CephOrphans);
     let remedy = format!(
         "`palisade storage init --kind rbd --name {name}` with Ceph's files lets a host clean it up, and brings \
          the snapshots back. `palisade alerts dismiss {}` gives the data up, and leaves it in Ceph",
@@ -201,7 +201,7 @@ fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
 }
 
 fn of_server(shown: Hosting<'_>, vps: &Vps, findings: &mut Findings) {
-    let (about, name) = (About::server(vps), &vps.profile.name);
+    let (about, name) = (AlertTarget::server(vps), &vps.profile.name);
     let remedy = format!("`palisade server show {name}` lists its jobs, replicas and backups");
     let alert = |kind, trouble: &str| about.alert(kind, &format!("{name}: {trouble}"), &remedy);
     let is_hindered = |plan: &ScheduleState| {

@@ -183,7 +183,7 @@ impl DirectOutbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alerts::{About, AlertKind};
+    use crate::alerts::{AlertTarget, AlertKind};
 
     const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -224,7 +224,7 @@ mod tests {
     }
 
     fn no_leader() -> [Alert; 1] {
-        [About::cluster().alert(AlertKind::NoLeader, "no leader", "")]
+        [AlertTarget::cluster().alert(AlertKind::NoLeader, "no leader", "")]
     }
 
     #[test]

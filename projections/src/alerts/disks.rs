@@ -3,7 +3,7 @@
 use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolLiveness};
 use log_format::event::{Alert, PoolRef};
 
-use super::{About, AlertKind, Findings, with_error, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::read::Hosting;
 
 const KINDS: [AlertKind; 5] = [
@@ -16,7 +16,7 @@ const KINDS: [AlertKind; 5] = [
 
 pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness, findings: &mut Findings) {
     findings.found.extend(liveness.flaws.iter().map(|flaw| of_flaw(shown, place, flaw)));
-    let about = About::pool(place.host, &place.pool);
+    let about = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
         None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
         // An engine service of 0.2.0 says no more than that.
@@ -31,7 +31,7 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
 }
 
 fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
-    let (about, host) = (About::pool(*host, pool), shown.host_name(*host));
+    let (about, host) = (AlertTarget::pool(*host, pool), shown.host_name(*host));
     let alert = |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
     let scrub = format!("`palisade storage scrub {pool} --host {host}`");
     let replace = |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");

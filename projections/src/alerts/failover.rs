@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::affected::{FailoverOutcome, outcome_of};
-use super::{About, AlertKind, Findings, with_error, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Dependence, FailoverHold, Job, Vps};
 use crate::plan::lapses::FAULT_SETTLES;
 use log_format::event::{Alert, JobKind, JobOutcome};
@@ -174,7 +174,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         format!("find out whether {name} comes back soon; if not, {}", takeover_remedy(&name, needs_force));
     let text = format!("servers of {name} cannot fail over automatically");
     let reasons = Vec::from_iter(holds.iter().map(|(vps, hold)| (*vps, shown.hold_text(vps, *hold))));
-    Some(with_reasons(About::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
+    Some(with_reasons(AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
 /// A hook that is at work needs no person yet.
@@ -184,7 +184,7 @@ fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let (_, remedy) =
         all.first().map(|(vps, address, why)| shown.dependence_text(host, vps, *address, *why))?;
     let text = format!("phones still need {name} to reach servers that have left it");
-    let alert = About::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
+    let alert = AlertTarget::host(host, name).alert(AlertKind::DrainStuck, &text, &remedy);
     Some(with_servers(alert, all.into_iter().map(|(vps, ..)| vps)))
 }
 
@@ -203,7 +203,7 @@ fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
          `palisade host undrain {name}` ends the drain"
     );
     let text = format!("the drain of {name} cannot move all servers");
-    Some(with_reasons(About::host(host, &name).alert(AlertKind::DrainStuck, &text, &remedy), &stuck))
+    Some(with_reasons(AlertTarget::host(host, &name).alert(AlertKind::DrainStuck, &text, &remedy), &stuck))
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use log_format::event::{Alert, HostFault};
 use log_format::ids::HostId;
 
 use super::failover::{taken_over, with_outcomes};
-use super::{About, AlertKind, Findings, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for host in shown.compute.engine_hosts().filter(|host| shown.compute.faults_of(*host).next().is_some()) {
-        let about = About::host(host, &shown.host_name(host));
+        let about = AlertTarget::host(host, &shown.host_name(host));
         if !shown.is_active(host) || shown.compute.capabilities_of(host).is_err() {
             // The alert about the host or its engine service stands for a stall.
             findings.undecided.insert(about.id(AlertKind::HostStalled));
@@ -20,7 +20,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-fn stalled(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn stalled(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = shown.compute.fault_since(host, &HostFault::Stalled)?;
     let text =
         format!("{} has stalled; it answers, but cannot write its log or renew its leases", about.name());
@@ -29,7 +29,7 @@ fn stalled(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     Some(if shown.compute.has_leases(host) { with_outcomes(shown, alert, host, since) } else { alert })
 }
 
-fn uplinks(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn uplinks(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let lost = shown.compute.faults_of(host).filter_map(|(fault, since)| {
         if let HostFault::Uplink(name) = fault { Some((shown.compute.network(name)?, since)) } else { None }
     });

@@ -3,7 +3,7 @@
 use log_format::event::{Alert, VpsNetwork};
 use log_format::ids::HostId;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::decide::{FenceGap, Vps};
 use crate::read::Hosting;
 
@@ -38,5 +38,5 @@ fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
         "let the switch pass broadcasts between their bridges {bridge}, without port isolation; \
          `palisade network set {network} --fence majority` accepts it"
     );
-    Some(About::host(host, &name).alert(AlertKind::FenceUnheard, &text, &remedy))
+    Some(AlertTarget::host(host, &name).alert(AlertKind::FenceUnheard, &text, &remedy))
 }

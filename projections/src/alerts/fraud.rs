@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use log_format::event::{Alert, NoteObserved, SubjectKind};
 use log_format::time::Timestamp;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::alert_kinds::FRAUD_LASTS;
 use crate::decide::{TollGap, Vps};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
@@ -24,7 +24,7 @@ fn recent(views: &ReadModels, now: Timestamp) -> impl Iterator<Item = (Timestamp
 }
 
 /// Whether fraud at the system with these addresses has come from this source.
-pub fn is_thief(views: &ReadModels, source: IpAddr, system: &[IpAddr], now: Timestamp) -> bool {
+pub fn is_fraud_source(views: &ReadModels, source: IpAddr, system: &[IpAddr], now: Timestamp) -> bool {
     recent(views, now).any(|(_, noted)| noted.source == source && system.contains(&noted.victim))
 }
 
@@ -38,14 +38,14 @@ pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
         .map(|(_, noted)| format!("; begun by {}", fraud_origin(noted)))
 }
 
-fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (About, Option<&'a Vps>) {
+fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (AlertTarget, Option<&'a Vps>) {
     let (victim, address) = (noted.victim, noted.victim.to_string());
     // A later holder of the address has nothing to do with these calls.
     let was_held = shown.compute.holder_of_address(victim).is_none_or(|(_, since)| since <= at);
     let name = shown.views.endpoints.of(victim).filter(|_| was_held).map(|named| named.name.visible());
-    let system = || About::named(SubjectKind::System, &address, name.as_ref().unwrap_or(&address));
+    let system = || AlertTarget::named(SubjectKind::System, &address, name.as_ref().unwrap_or(&address));
     let vps = shown.compute.sender_of(victim).filter(|_| was_held);
-    (vps.map_or_else(system, About::server), vps)
+    (vps.map_or_else(system, AlertTarget::server), vps)
 }
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
@@ -67,7 +67,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         }
     }
     for vps in shown.compute.servers().filter(|vps| vps.is_on) {
-        let is_told = |_: &Alert| alerts.contains_key(&About::server(vps).id(AlertKind::TollFraud));
+        let is_told = |_: &Alert| alerts.contains_key(&AlertTarget::server(vps).id(AlertKind::TollFraud));
         findings.found.extend(calls_stopped(vps).filter(|alert| !is_told(alert)));
         findings.found.extend(numbers_unreadable(shown, vps));
     }
@@ -106,7 +106,7 @@ fn remedy(shown: Hosting<'_>, vps: &Vps, name: &str) -> String {
 /// A stop outlasts the alert that has caused it, and must not be forgotten then.
 fn calls_stopped(vps: &Vps) -> Option<Alert> {
     let stop = vps.profile.toll_stop()?;
-    let about = About::server(vps);
+    let about = AlertTarget::server(vps);
     let name = about.name();
     let text = format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
     let remedy = format!(
@@ -117,7 +117,7 @@ fn calls_stopped(vps: &Vps) -> Option<Alert> {
 
 fn numbers_unreadable(shown: Hosting<'_>, vps: &Vps) -> Option<Alert> {
     let dialling = shown.compute.dialling(vps.id).filter(|dialling| dialling.is_burst)?;
-    let about = About::server(vps);
+    let about = AlertTarget::server(vps);
     let name = about.name();
     let text = format!(
         "{name}: the numbers of {} answered calls cannot be read, so they may be costly without being stopped",

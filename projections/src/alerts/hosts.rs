@@ -1,6 +1,6 @@
 //! The troubles of hosts: those that do not answer, and what the others report of themselves.
 
-use super::{About, AlertKind, Findings, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::alert_kinds::TEST_AGAIN;
 use crate::decide::{HostState, Vps};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
@@ -22,7 +22,7 @@ const COUNTRIES_ARE_OLD_DAYS: u32 = 60;
 pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
     let noticed = cluster.dangers();
     for host in &cluster.hosts {
-        let about = About::host(host.id, &host.name);
+        let about = AlertTarget::host(host.id, &host.name);
         if let Some(HostState::Inactive { last_heard }) = shown.views.hosts.get(host.id).map(|row| row.state)
         {
             findings.found.push(down(shown, host, last_heard));
@@ -74,7 +74,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     let (name, long_lease) = (&host.name, shown.long_lease_until(host.id));
     let alert = |text: &str, remedy: &str| Alert {
         since,
-        ..About::host(host.id, name).alert(
+        ..AlertTarget::host(host.id, name).alert(
             AlertKind::HostInactive,
             &format!("{name} does not answer{text}"),
             remedy,
@@ -124,7 +124,7 @@ fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Vps], end: Ti
     }
 }
 
-fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn engines(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
     let is_leased = |vps: &&Vps| {
         vps.place.host == host && vps.is_on && shown.compute.is_leased(vps) && shown.compute.has_lease(vps)
@@ -146,7 +146,7 @@ fn engines(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     Some(alert).filter(|alert| !alert.servers.is_empty())
 }
 
-fn disk(about: &About, status: &HostStatus, findings: &mut Findings) {
+fn disk(about: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
     let (name, remedy) =
         (about.name(), "make room on the disk of its data directory, or shorten the log's retention");
     if status.disk == DiskState::Low {
@@ -160,7 +160,7 @@ fn disk(about: &About, status: &HostStatus, findings: &mut Findings) {
     }
 }
 
-fn firewall(about: &About, status: &HostStatus) -> Option<Alert> {
+fn firewall(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let (kind, text) = match status.firewall.mode {
         FirewallMode::Enforcing => return None,
         FirewallMode::Failing => {
@@ -175,7 +175,7 @@ fn firewall(about: &About, status: &HostStatus) -> Option<Alert> {
     Some(about.alert(kind, &text, "see `palisade doctor`"))
 }
 
-fn sensor(about: &About, status: &HostStatus) -> Option<Alert> {
+fn sensor(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let text = format!("{}: no sensor runs, so attacks are not seen", about.name());
     let remedy = "name the devices on which SIP arrives in sensor.devices of palisade.toml, and restart the \
                   service; `palisade doctor` shows other causes";
@@ -183,7 +183,7 @@ fn sensor(about: &About, status: &HostStatus) -> Option<Alert> {
         .then(|| about.alert(AlertKind::NoSensor, &text, remedy))
 }
 
-fn countries(about: &About, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
+fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
     let trouble = match geo.database {
         None => "no country database".to_owned(),
         Some(_) if !geo.problem.is_empty() => geo.problem.clone(),
@@ -195,7 +195,7 @@ fn countries(about: &About, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
 }
 
 /// One alert for the systems that a host does not protect, and one for those without a good test.
-fn tests(about: &About, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
+fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
     let (mut unprotected, mut untested) = (Vec::new(), Vec::new());
     for (system, test) in &host.tests {
         let ended = format!("the test of {system} ended as {}", test.outcome.name());

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{About, AlertKind, Findings, audio, disks, responsible_host, with_servers};
+use super::{AlertTarget, AlertKind, Findings, audio, disks, responsible_host, with_servers};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Vps, VpsState};
 use crate::read::Hosting;
@@ -81,7 +81,7 @@ pub struct ServerFacts {
 #[derive(Debug, Clone)]
 pub struct SystemFacts {
     /// The system.
-    pub about: About,
+    pub about: AlertTarget,
     /// Its phones and carriers.
     pub phones: PhoneFacts,
 }
@@ -155,7 +155,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
     let (this, mut findings) = (cluster.this, Findings::default());
     findings.found.extend(failing_tasks(cluster, &facts.tasks));
     findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
-    audio::of_uplink(&About::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
+    audio::of_uplink(&AlertTarget::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
     for liveness in facts.pools.iter().flatten() {
         let place = PoolRef { host: this, pool: liveness.pool.clone() };
         findings.found.extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
@@ -190,7 +190,7 @@ fn address_conflict(vps: &Vps, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Opti
         format!("{name}: another machine, with the MAC address {mac}, answers for its address {address}");
     let remedy =
         format!("give that machine another address, or run `palisade server address set {name} {address}`");
-    Some(About::server(vps).alert(AlertKind::AddressConflict, &text, &remedy))
+    Some(AlertTarget::server(vps).alert(AlertKind::AddressConflict, &text, &remedy))
 }
 
 /// All hosts trust the same CA, so only the first one that answers tells of its end.
@@ -206,7 +206,7 @@ fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Opti
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
     let is_near = ends <= shown.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
-    is_near.then(|| About::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
+    is_near.then(|| AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
 }
 
 /// Whether this host has no facts about an alert's subject, although that may still be in trouble.
@@ -247,7 +247,7 @@ pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
     let remedy = "the page Health shows the host's tasks";
     let alert = |text| {
-        About::host(cluster.this, name).alert(AlertKind::TaskFailing, &format!("{name}: {text}"), remedy)
+        AlertTarget::host(cluster.this, name).alert(AlertKind::TaskFailing, &format!("{name}: {text}"), remedy)
     };
     Vec::from_iter(text.map(alert))
 }
@@ -277,7 +277,7 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
     };
     let text = format!("{}: the pool {} {trouble}", shown.host_name(place.host), place.pool);
     let servers = shown.compute.servers().filter(|vps| vps.is_on && vps.place == *place);
-    with_servers(About::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
+    with_servers(AlertTarget::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
 }
 
 fn of_server(
@@ -286,7 +286,7 @@ fn of_server(
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
-    let (about, name, check) = (About::server(vps), &vps.profile.name, shown.compute.required_check(vps));
+    let (about, name, check) = (AlertTarget::server(vps), &vps.profile.name, shown.compute.required_check(vps));
     let off = off_network(shown.compute, vps, facts.gauges.connection);
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
@@ -331,7 +331,7 @@ fn of_server(
     phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
 }
 
-fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
+fn outage(about: &AlertTarget, (vps, facts): (&Vps, &ServerFacts), check: Option<&HealthCheckSetting>) -> Option<Alert> {
     let name = about.name();
     let (output, restart) = (
         format!("`palisade server logs {name}` shows its output"),
@@ -379,7 +379,7 @@ fn outage(about: &About, (vps, facts): (&Vps, &ServerFacts), check: Option<&Heal
 }
 
 /// The troubles inside a server that its first process outlives.
-fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &mut Findings) {
+fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
     let name = about.name();
     match facts.gauges.is_in_emergency {
         Some(true) => findings.found.push(about.alert(
@@ -411,7 +411,7 @@ fn of_guest(shown: Hosting<'_>, about: &About, facts: &ServerFacts, findings: &m
     }));
 }
 
-fn of_ports(about: &About, gauges: Gauges, findings: &mut Findings) {
+fn of_ports(about: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
     match gauges.lacks_port_rules {
         Some(true) => findings.found.push(about.alert(
             AlertKind::PortsUnguarded,
@@ -423,7 +423,7 @@ fn of_ports(about: &About, gauges: Gauges, findings: &mut Findings) {
     }
 }
 
-fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
+fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
     let name = about.name();
     let (text, remedy) = match facts.gauges.snapshot {
         Some(SnapshotTrouble::HookFails) => (
@@ -443,7 +443,7 @@ fn of_snapshot(about: &About, facts: &ServerFacts, findings: &mut Findings) {
     findings.found.push(about.alert(AlertKind::SnapshotUnclean, &format!("{name}: {text}"), &remedy));
 }
 
-fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &About), gauges: Gauges, findings: &mut Findings) {
+fn of_limits(shown: Hosting<'_>, (vps, about): (&Vps, &AlertTarget), gauges: Gauges, findings: &mut Findings) {
     let (name, log) = (about.name(), &shown.views.mail.alerts);
     let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));

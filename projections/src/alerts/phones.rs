@@ -6,7 +6,7 @@ use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Outcomes};
 use log_format::time::Timestamp;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::decide::Alerts;
 
 /// The most carriers that a sentence names.
@@ -55,7 +55,7 @@ pub struct PhoneFacts {
 impl PhoneFacts {
     /// Phones that Palisade has dropped need some minutes to register again. Until then their
     /// absence says nothing about their office.
-    pub fn excuse_blocked_offices(&mut self, about: &About, log: &Alerts, now: Timestamp) {
+    pub fn excuse_blocked_offices(&mut self, about: &AlertTarget, log: &Alerts, now: Timestamp) {
         if self.outcomes.offices.failure().is_some() {
             let id = about.id(AlertKind::PhonesBlocked);
             let mut recent = log.ended().rev().take_while(|(_, at)| now.since(*at) < RETURN_AFTER_BLOCK);
@@ -103,7 +103,7 @@ impl PhoneFacts {
 /// A server or a named system.
 #[derive(Clone, Copy)]
 pub(super) struct System<'a> {
-    pub(super) about: &'a About,
+    pub(super) about: &'a AlertTarget,
     /// Says where its phones are listed.
     pub(super) listing: &'a str,
     /// Says where to look for its own faults.

@@ -2,7 +2,7 @@
 
 use log_format::event::Trunks;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::decide::Vps;
 use crate::read::Hosting;
 
@@ -37,7 +37,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         ];
         for (kind, (text, command)) in all.into_iter().filter_map(|(kind, words)| Some((kind, words?))) {
             let remedy = format!("{command}; if it needs none, dismiss this alert");
-            findings.found.push(About::server(vps).alert(kind, &text, &remedy));
+            findings.found.push(AlertTarget::server(vps).alert(kind, &text, &remedy));
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::Alert;
 
-use super::{About, AlertKind, Findings, is_working};
+use super::{AlertTarget, AlertKind, Findings, is_working};
 use crate::cluster_view::ClusterView;
 use crate::decide::Vps;
 use crate::read::{Hosting, counted};
@@ -47,7 +47,7 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
 }
 
 pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Findings) {
-    let (compute, about) = (shown.compute, About::cluster());
+    let (compute, about) = (shown.compute, AlertTarget::cluster());
     let has_servers = compute.servers().next().is_some();
     // Most gaps of a cluster without defaults end when its last host is upgraded.
     let has_defaults = compute.defaults().is_some();
@@ -120,5 +120,5 @@ fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert
     } else {
         (reasons, SEE_READINESS.to_owned())
     };
-    Some(About::cluster().alert(kind, &text, &remedy))
+    Some(AlertTarget::cluster().alert(kind, &text, &remedy))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{About, AlertKind, Findings, with_error, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{RepositoryState, SiteState, Vps};
 use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
@@ -20,7 +20,7 @@ const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for state in shown.compute.sites() {
         let name = &state.site.name;
-        let about = About::named(SubjectKind::Cluster, &format!("site/{name}"), name);
+        let about = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
         findings.found.extend(unreachable(state, &about));
         findings.found.extend(took_over(shown, name, &about));
         quota(shown, state, &about, findings);
@@ -36,7 +36,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 }
 
 fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
-    let about = About::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
+    let about = AlertTarget::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
     if let Some(problem) = state.checks.damage() {
         let (text, remedy) = if matches!(state.checks.integrity, Some(Integrity::LacksData(_))) {
             ("backups in its repository lack data", "run its jobs, which store that data again; then remove the backups that still fail `palisade backup check`".to_owned())
@@ -64,7 +64,7 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
     is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
-fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Findings) {
+fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &mut Findings) {
     let name = &state.site.name;
     let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else { return };
     let fill = LimitUsage { used: shown.compute.bytes_of_source(name), limit };
@@ -87,14 +87,14 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &About, findings: &mut Fi
     );
 }
 
-fn unreachable(state: &SiteState, about: &About) -> Option<Alert> {
+fn unreachable(state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     let (since, problem) = state.problem.as_ref()?;
     let text = format!("the site {} does not answer", state.site.name);
     let alert = about.alert(AlertKind::SiteUnreachable, &text, "`palisade site list` has its address");
     Some(Alert { since: *since, ..with_error(alert, &problem.detail) })
 }
 
-fn took_over(shown: Hosting<'_>, site: &str, about: &About) -> Option<Alert> {
+fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Alert> {
     let away = |vps: &Vps| shown.compute.taken_over_by(vps.id).filter(|away| away.site == site);
     let since = shown.compute.servers().filter_map(away).map(|away| away.since).min()?;
     let text = format!("the site {site} runs servers of this cluster");
@@ -104,7 +104,7 @@ fn took_over(shown: Hosting<'_>, site: &str, about: &About) -> Option<Alert> {
 }
 
 /// A source whose servers run here has nothing to send.
-fn late_source(shown: Hosting<'_>, state: &SiteState, about: &About) -> Option<Alert> {
+fn late_source(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     let name = &state.site.name;
     let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
     let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();

@@ -3,7 +3,7 @@
 use log_format::event::{Alert, Pool, PoolRef};
 use log_format::ids::HostId;
 
-use super::{About, AlertKind, Findings, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
@@ -23,5 +23,5 @@ fn awaited_pool(shown: Hosting<'_>, host: HostId, Pool { name, location, .. }: &
         "run `palisade setup` there, or `palisade storage adopt --path {location}`; if the disks are lost, \
          `palisade storage init --name {name}` abandons their data"
     );
-    Some(with_servers(About::pool(host, name).alert(AlertKind::PoolAwaited, &text, &remedy), servers()))
+    Some(with_servers(AlertTarget::pool(host, name).alert(AlertKind::PoolAwaited, &text, &remedy), servers()))
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use log_format::event::{Alert, VpsNetwork};
 use log_format::ids::HostId;
 
-use super::{About, AlertKind, Findings, is_working};
-use crate::decide::{Follows, MoveWarning, TunnelState, Unreachable, Vps, VpsState, obstacle_text};
+use super::{AlertTarget, AlertKind, Findings, is_working};
+use crate::decide::{AddressFailover, MoveWarning, TunnelState, Unreachable, Vps, VpsState, obstacle_text};
 use crate::read::Hosting;
 
 /// How long after a server's start a hook may be at work without an alert.
@@ -66,13 +66,13 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let is_at_work = matches!(found, Some((_, Unreachable::HookPending)))
             && shown.now.since(vps.condition.1) < TIME_FOR_HOOK;
         if is_at_work || compute.state_of(vps) != VpsState::Running || !is_working(shown, vps.place.host) {
-            findings.undecided.insert(About::server(vps).id(AlertKind::AddressUnreachable));
+            findings.undecided.insert(AlertTarget::server(vps).id(AlertKind::AddressUnreachable));
         } else {
             findings.found.extend(found.map(|(address, cause)| unreachable(vps, address, cause)));
         }
     }
     for host in compute.engine_hosts().filter(|host| compute.faults_of(*host).next().is_some()) {
-        let about = About::host(host, &shown.host_name(host));
+        let about = AlertTarget::host(host, &shown.host_name(host));
         findings
             .found
             .extend([tunnel(shown, &about, host), route(shown, &about, host)].into_iter().flatten());
@@ -100,7 +100,7 @@ pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, 
 
 /// One alert for each host to look at.
 fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
-    let about = |host: HostId| About::host(host, &shown.host_name(host));
+    let about = |host: HostId| AlertTarget::host(host, &shown.host_name(host));
     let mut exposed = BTreeMap::new();
     for (pair, state) in shown.compute.tunnels() {
         match state {
@@ -140,7 +140,7 @@ fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
         Unreachable::PortInUse => format!("compare {forwards} with `ss -lnptu` on the host"),
         Unreachable::NoNetwork => format!("give it its former address, or remove the forwards of {forwards}"),
     };
-    About::server(vps).alert(
+    AlertTarget::server(vps).alert(
         AlertKind::AddressUnreachable,
         &unreachable_text(vps, address, cause),
         &remedy,
@@ -148,7 +148,7 @@ fn unreachable(vps: &Vps, address: IpAddr, cause: Unreachable) -> Alert {
 }
 
 /// Both ends see a tunnel fail, and one alert is enough.
-fn tunnel(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let rank = |own: HostId| (shown.compute.beyond_tunnels(own).count(), own);
     let is_told =
         |peer: HostId| rank(host) < rank(peer) && shown.compute.beyond_tunnels(peer).any(|own| own == host);
@@ -169,11 +169,11 @@ fn tunnel(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
     })
 }
 
-fn route(shown: Hosting<'_>, about: &About, host: HostId) -> Option<Alert> {
+fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let compute = shown.compute;
     let network = compute
         .networks()
-        .find(|own| compute.lacks_route(host, own) && compute.follows(own) != Follows::No)?;
+        .find(|own| compute.lacks_route(host, own) && compute.follows(own) != AddressFailover::No)?;
     let obstacle = compute.why_cannot_route(network);
     let (what, remedy) = obstacle.split_once("; ")?;
     Some(about.alert(
@@ -196,5 +196,5 @@ fn split(shown: Hosting<'_>, network: &VpsNetwork) -> Option<Alert> {
         one.profile.name, other.profile.name, network.name
     );
     let remedy = format!("`palisade network set {} --span on` joins the hosts", network.name);
-    Some(About::server(one).alert(AlertKind::NetworkSplit, &text, &remedy))
+    Some(AlertTarget::server(one).alert(AlertKind::NetworkSplit, &text, &remedy))
 }

@@ -1,6 +1,6 @@
 //! The troubles of virtual servers and pools that the log shows.
 
-use super::{About, AlertKind, Findings, with_error, with_servers};
+use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Vps, VpsState};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
@@ -11,7 +11,7 @@ const POOL_FAULTS: [AlertKind; 3] = [AlertKind::CephDown, AlertKind::PoolGone, A
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for vps in shown.compute.servers() {
-        let about = About::server(vps);
+        let about = AlertTarget::server(vps);
         failure(shown, vps, &about, findings);
         findings.found.extend(
             [filtered_packets(shown, vps, &about), stranded(shown, vps, &about), trunks_off(vps, &about)]
@@ -37,10 +37,10 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 
 /// Whether a pool's host has recorded that it is gone or read-only.
 pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
-    is_open(shown.views, &About::pool(place.host, &place.pool), &POOL_FAULTS)
+    is_open(shown.views, &AlertTarget::pool(place.host, &place.pool), &POOL_FAULTS)
 }
 
-fn failure(shown: Hosting<'_>, vps: &Vps, about: &About, findings: &mut Findings) {
+fn failure(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget, findings: &mut Findings) {
     let state = shown.compute.state_of(vps);
     let (Condition::Failed(problem), VpsState::Failed) = (&vps.condition.0, state) else {
         // A new attempt to start it is not yet a success.
@@ -60,7 +60,7 @@ fn failure(shown: Hosting<'_>, vps: &Vps, about: &About, findings: &mut Findings
 }
 
 /// A forced new cluster removes hosts that still have servers.
-fn stranded(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+fn stranded(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget) -> Option<Alert> {
     (vps.is_on && shown.compute.is_removed(vps.place.host)).then(|| {
         let (name, host) = (about.name(), shown.host_name(vps.place.host));
         let remedy = match shown.compute.best_recovery(vps) {
@@ -71,7 +71,7 @@ fn stranded(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
     })
 }
 
-fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
+fn trunks_off(vps: &Vps, about: &AlertTarget) -> Option<Alert> {
     (vps.is_on && !vps.profile.nics.is_empty() && vps.profile.trunks() == Trunks::Off).then(|| {
         let name = about.name();
         let text = format!(
@@ -83,7 +83,7 @@ fn trunks_off(vps: &Vps, about: &About) -> Option<Alert> {
     })
 }
 
-fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &About) -> Option<Alert> {
+fn filtered_packets(shown: Hosting<'_>, vps: &Vps, about: &AlertTarget) -> Option<Alert> {
     let mut packets = shown.compute.filtered_packets(vps);
     let first = packets.next()?;
     let drops = vps.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
@@ -110,6 +110,6 @@ fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
             "delete snapshots, move a server, or run `palisade storage grow {pool} --to SIZE` for a pool in a file"
         )
     };
-    let alert = About::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
+    let alert = AlertTarget::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
     with_servers(alert, shown.compute.servers().filter(|vps| vps.place == *place))
 }

@@ -2,14 +2,14 @@
 
 use log_format::event::TestCallOccasion;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
     for vps in compute.servers().filter(|vps| vps.is_on) {
         let Some(failed) = compute.test_calls(vps.id).failure() else { continue };
-        let about = About::server(vps);
+        let about = AlertTarget::server(vps);
         if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at) {
             continue;
         }

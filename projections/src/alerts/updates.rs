@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::BatchItemState;
 
-use super::{About, AlertKind, Findings};
+use super::{AlertTarget, AlertKind, Findings};
 use crate::read::Hosting;
 use crate::times::DAY;
 
@@ -20,7 +20,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let Some(vps) = compute.vps(item.vps).filter(|_| has_run) else { continue };
         let is_newest = !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.vps);
         let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else { continue };
-        let about = About::server(vps);
+        let about = AlertTarget::server(vps);
         if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at) {
             continue;
         }

@@ -28,7 +28,7 @@ pub struct Filter {
     /// Its author's e-mail address or name, in lower case.
     pub user: Option<String>,
     /// What it mentions.
-    pub sought: Option<Sought>,
+    pub search_terms: Option<SearchTerm>,
     /// What it is about. The records of a customer name no other customer.
     pub of: Option<WantedSubject>,
     /// How it ended.
@@ -68,14 +68,14 @@ impl Reader {
 
 /// A word of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sought {
+pub enum SearchTerm {
     /// A target or a source within this network, or a network around it.
     Network(IpNet),
     /// A part of an action, a target, a source or a token's name, in lower case.
     Text(String),
 }
 
-impl Sought {
+impl SearchTerm {
     /// Reads an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
         parse_network(text).map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
@@ -100,11 +100,11 @@ impl Filter {
         let at = envelope.accepted_at;
         let Some(main) = main_event(envelope).filter(|_| self.meets_times(at, at)) else { return false };
         let author = Author::of(envelope, main);
-        let is_mentioned = match &self.sought {
-            Some(Sought::Network(asked)) => {
+        let is_mentioned = match &self.search_terms {
+            Some(SearchTerm::Network(asked)) => {
                 networks(envelope, &author).iter().any(|own| asked.contains(own) || own.contains(asked))
             }
-            Some(Sought::Text(_)) | None => true,
+            Some(SearchTerm::Text(_)) | None => true,
         };
         let is_about = |of: &WantedSubject| {
             let WantedSubject::Customer(name) = of else {
@@ -138,8 +138,8 @@ impl Filter {
 
     /// The other conditions.
     pub(super) fn fits_record(&self, record: &Record) -> bool {
-        match &self.sought {
-            Some(Sought::Text(text)) => {
+        match &self.search_terms {
+            Some(SearchTerm::Text(text)) => {
                 let targets = record.targets.iter().map(|target| &target.name);
                 let others = [&record.source, &record.actor.token_id, &record.actor.token_name];
                 record.action.contains(text)
@@ -147,7 +147,7 @@ impl Filter {
                         .chain(others.into_iter().flatten())
                         .any(|own| composed(&own.to_lowercase()).contains(text))
             }
-            Some(Sought::Network(_)) | None => true,
+            Some(SearchTerm::Network(_)) | None => true,
         }
     }
 

@@ -8,7 +8,7 @@ use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
 use super::carried::original;
-use super::filter::{Filter, Sought, names, networks};
+use super::filter::{Filter, SearchTerm, names, networks};
 use super::record::{Outcome, partitions};
 use super::who::{Author, WhoKind};
 use crate::action::main_event;
@@ -73,8 +73,8 @@ impl Summary {
 
     /// Whether a record of the chapter may match.
     pub(super) fn may_fit(&self, filter: &Filter) -> bool {
-        let is_mentioned = match &filter.sought {
-            Some(Sought::Network(asked)) if asked.prefix_len() == asked.max_prefix_len() => {
+        let is_mentioned = match &filter.search_terms {
+            Some(SearchTerm::Network(asked)) if asked.prefix_len() == asked.max_prefix_len() => {
                 let mut around =
                     self.lengths.iter().filter_map(|length| IpNet::new(asked.addr(), *length).ok());
                 around.any(|network| self.may_have(Key::Network(network.trunc())))

@@ -148,7 +148,7 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
         assert_eq!(log.search(&mut index, Query::onwards(LogIndex::new(1), filter)).len(), records);
         assert!(log.reads.get() <= most_reads, "{} spans were read", log.reads.get());
     };
-    let about = |text| Filter { sought: Some(Sought::parse(text)), ..Filter::default() };
+    let about = |text| Filter { search_terms: Some(SearchTerm::parse(text)), ..Filter::default() };
     let (since, until) = (Timestamp::from_seconds(8 * CHAPTER + 1), Timestamp::from_seconds(15 * CHAPTER));
     check(Filter { since, until: Some(until), ..about("198.18.0.9") }, 2, 8);
     check(about("198.18.0.9"), 2, 612);

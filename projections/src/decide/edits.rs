@@ -47,7 +47,7 @@ pub(crate) struct Edits {
 }
 
 /// The thing that an event changes. A list of addresses counts as one.
-fn thing(event: &Event) -> Option<String> {
+fn edited_resource(event: &Event) -> Option<String> {
     let target = main_target(event).filter(|_| !NO_EDITS.contains(&event.kind()))?;
     let named = |kind: &str| Some(format!("{kind} {}", target.name));
     match (subjects(event).first(), target.kind) {
@@ -77,11 +77,11 @@ impl Edits {
     pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         if let Some(request) = request_of(envelope) {
-            let edited = events().filter_map(thing);
-            self.last.extend(edited.map(|thing| (thing, (index, request.id.clone()))));
+            let edited = events().filter_map(edited_resource);
+            self.last.extend(edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))));
         }
         for gone in events().filter(|event| matches!(event.kind(), Kind::VpsRemoved | Kind::UserRemoved)) {
-            thing(gone).and_then(|thing| self.last.remove(&thing));
+            edited_resource(gone).and_then(|edited_resource| self.last.remove(&edited_resource));
         }
         if MAX_EDITED < self.last.len() {
             let mut entries = Vec::from_iter(self.last.values().map(|(at, _)| *at));
@@ -96,10 +96,10 @@ impl Edits {
         let Some(read) = by.read_at else { return Ok(()) };
         // One request may need several commands.
         let is_own = |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
-        let is_changed = |thing: String| {
-            self.last.get(&thing).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_own(id))
+        let is_changed = |edited_resource: String| {
+            self.last.get(&edited_resource).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_own(id))
         };
-        if events.iter().filter_map(thing).any(is_changed) {
+        if events.iter().filter_map(edited_resource).any(is_changed) {
             let advice =
                 "another request has changed this since you read it; read it again, and repeat your change";
             return Err(Refused::Conflict("version_conflict", advice.to_owned()));

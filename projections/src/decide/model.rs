@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::authorities::{Authorities, Authority};
 use super::cluster::chapters::Chapters;
-use super::cluster::hosts::{Circumstances, Exclusion, HostState, Hosts, Member};
+use super::cluster::hosts::{EventContext, Exclusion, HostState, Hosts, Member};
 use super::cluster::join_tokens::{JoinToken, JoinTokens};
 use super::dedupe::Dedupe;
 use super::edits::Edits;
@@ -22,7 +22,7 @@ use super::protection::addresses::{Addresses, DeniedBy};
 use super::protection::denylist;
 use super::protection::endpoints::Endpoints;
 use super::protection::feeds::Feeds;
-use super::protection::precedence::{self, Border, AddressRules};
+use super::protection::precedence::{self, CountryAccess, AddressRules};
 use super::protection::settings::Settings;
 use super::protection::auth_failures::AuthFailures;
 use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, KnownSources, Times};
@@ -149,7 +149,7 @@ impl Model {
                 }
                 Event::Host(event) => {
                     let (speaker, observed_at) = (envelope.origin.incarnation, *observed_at);
-                    self.evolve_host(event, Circumstances { speaker, observed_at, accepted_at: at });
+                    self.evolve_host(event, EventContext { speaker, observed_at, accepted_at: at });
                 }
                 Event::Membership(event) => self.evolve_membership(event, at),
                 Event::Chapter(event) => self.evolve_chapter(event, at),
@@ -189,8 +189,8 @@ impl Model {
         }
     }
 
-    fn evolve_host(&mut self, event: &HostEvent, circumstances: Circumstances) {
-        self.hosts.evolve(event, circumstances);
+    fn evolve_host(&mut self, event: &HostEvent, context: EventContext) {
+        self.hosts.evolve(event, context);
         self.sessions.evolve_host(event);
         if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
             self.join_tokens.consume(*token, *host);
@@ -265,7 +265,7 @@ impl Model {
             block: self.addresses.blocks.held(address, now),
             permanent: self.addresses.denial(address, DeniedBy::Threshold, now).map(|(network, _)| network),
             feeds: None,
-            border: Border::Open,
+            country_access: CountryAccess::Open,
             is_known_source: self.known_sources.has(address, now),
             is_known_here: false,
         }

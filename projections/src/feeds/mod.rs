@@ -13,6 +13,6 @@ pub mod provider;
 mod union;
 
 pub use named::{
-    FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, Named, Pages, Read, SHORTEST_V4, SHORTEST_V6, read,
+    FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, FeedEntries, Pages, Read, SHORTEST_V4, SHORTEST_V6, read,
 };
 pub use union::{Dropped, Span, union};

@@ -46,7 +46,7 @@ const GLOBAL_V6: ([u16; 8], u8) = ([0x2000, 0, 0, 0, 0, 0, 0, 0], 3);
 
 /// The entries of a feed, without overlaps: no network contains another entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Named {
+pub struct FeedEntries {
     /// Sorted.
     pub(super) v4: Vec<u32>,
     /// Sorted.
@@ -59,7 +59,7 @@ pub struct Named {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Read {
     /// Its entries.
-    pub named: Named,
+    pub named: FeedEntries,
     /// Lines without a usable entry.
     pub left_out: usize,
 }
@@ -95,7 +95,7 @@ pub fn read(file: &[u8], spared: &[IpNet]) -> Result<Read, FeedFileError> {
 /// The pages of a feed that have arrived. Most feeds have one.
 #[derive(Debug, Default)]
 pub struct Pages {
-    named: Named,
+    named: FeedEntries,
     taken: usize,
     /// Lines that were not understood.
     unread: usize,
@@ -111,12 +111,12 @@ impl Pages {
         let wanted = Wanted { list: AddressList::Deny, set: None, is_plain: false };
         let mut is_too_long = false;
         let summary = lists::read(file, wanted, &mut |line, found| {
-            let Named { v4, v6, networks } = &self.named;
+            let FeedEntries { v4, v6, networks } = &self.named;
             is_too_long |= MOST_UNSETTLED < networks.len() || MOST_UNSETTLED * 4 < v4.len() + v6.len();
             match found {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
-                Ok(entry) if is_believed(entry.range, spared) => {
+                Ok(entry) if is_plausible(entry.range, spared) => {
                     entry.range.networks().for_each(|network| self.named.push(network));
                     self.taken += 1;
                 }
@@ -171,12 +171,12 @@ fn has_ended(entry: &Entry<'_>, now: Timestamp) -> bool {
 }
 
 /// Whether a feed may block a range: all of it, or nothing.
-fn is_believed(range: AddressRange, spared: &[IpNet]) -> bool {
+fn is_plausible(range: AddressRange, spared: &[IpNet]) -> bool {
     !range.is_wider_than(SHORTEST_V4, SHORTEST_V6)
-        && range.networks().all(|network| is_network_believed(&network, spared))
+        && range.networks().all(|network| is_network_plausible(&network, spared))
 }
 
-fn is_network_believed(network: &IpNet, spared: &[IpNet]) -> bool {
+fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
     let meets = |other: &IpNet| other.contains(network) || network.contains(other);
     let is_anybody = match network {
         IpNet::V4(network) => SHORTEST_V4 <= network.prefix_len() && !is_reserved(network),
@@ -196,13 +196,13 @@ fn is_reserved(network: &Ipv4Net) -> bool {
     })
 }
 
-impl Named {
+impl FeedEntries {
     /// These networks, without those that a feed may not block.
     pub fn of(networks: impl Iterator<Item = IpNet>) -> Self {
         let mut named = Self::default();
         networks
             .map(canonical_network)
-            .filter(|network| is_network_believed(network, &[]))
+            .filter(|network| is_network_plausible(network, &[]))
             .for_each(|network| named.push(network));
         named.settle();
         named

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::Named;
+use super::FeedEntries;
 use super::named::{MAX_ADDRESSES, MAX_NETWORKS};
 
 /// A range of addresses as numbers, first and last included.
@@ -51,7 +51,7 @@ impl Dropped {
 }
 
 /// The addresses that at least `quorum` feeds list, alone or within a network.
-pub fn union<'a>(feeds: impl Iterator<Item = &'a Named> + Clone, quorum: usize) -> Dropped {
+pub fn union<'a>(feeds: impl Iterator<Item = &'a FeedEntries> + Clone, quorum: usize) -> Dropped {
     let networks = || feeds.clone().flat_map(|feed| &feed.networks);
     let depths_v4 = Depths::of(networks().filter(|network| matches!(network, IpNet::V4(_))));
     let depths_v6 = Depths::of(networks().filter(|network| matches!(network, IpNet::V6(_))));
@@ -149,7 +149,7 @@ mod tests {
     use super::super::read;
     use super::*;
 
-    fn feed(networks: &[(u8, u8)]) -> Named {
+    fn feed(networks: &[(u8, u8)]) -> FeedEntries {
         let file: String =
             networks.iter().map(|(last, length)| format!("198.51.100.{last}/{length}\n")).collect();
         read(file.as_bytes(), &[]).map(|read| read.named).unwrap_or_default()
@@ -168,7 +168,7 @@ mod tests {
             feeds in prop::collection::vec(prop::collection::vec((any::<u8>(), 24..=32_u8), 0..12), 1..5),
             quorum in 1..4_usize,
         ) {
-            let feeds: Vec<Named> = feeds.iter().map(|feed| self::feed(feed)).collect();
+            let feeds: Vec<FeedEntries> = feeds.iter().map(|feed| self::feed(feed)).collect();
             let dropped = union(feeds.iter(), quorum);
             for last in 0..=255_u8 {
                 let address = IpAddr::from([198, 51, 100, last]);

@@ -12,7 +12,7 @@ use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, S
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
-use crate::alerts::{About, AlertKind};
+use crate::alerts::{AlertTarget, AlertKind};
 use crate::decide::OutageRecord;
 use crate::samples::{ATTACKER, VICTIM, attack_from, fraud};
 
@@ -168,7 +168,7 @@ fn dead_host(now: Timestamp) -> Alert {
         partition: partition.to_owned(),
     };
     let remedy = "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest recovery point";
-    let about = About::named(SubjectKind::Host, "2", "proc2");
+    let about = AlertTarget::named(SubjectKind::Host, "2", "proc2");
     Alert {
         servers: [("pbx1", "acme"), ("pbx2", "city-bank")].map(server).to_vec(),
         since: now,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::ids::VpsId;
 
-use super::leases::Situation;
+use super::leases::HostContext;
 use super::reconciler::Effect;
 use super::servers::{Action, ActionKey, PlannedAction};
 use crate::decide::{Compute, Job};
@@ -19,7 +19,7 @@ const MAJORITY_WAIT: Duration = Duration::from_secs(30);
 const SITE_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
-enum Question {
+enum SiteQuery {
     Open,
     /// Since this time the site is known to run these servers. One that does not answer runs none.
     Answered(Duration, Vec<VpsId>),
@@ -30,7 +30,7 @@ enum Question {
 pub(super) struct Boot {
     started: Duration,
     /// The question to each site that keeps copies; `None`: the process has not asked yet.
-    sites: Option<BTreeMap<String, Question>>,
+    sites: Option<BTreeMap<String, SiteQuery>>,
     /// Whether another host has said that this one was removed from the cluster.
     pub(super) is_removed: bool,
 }
@@ -45,18 +45,18 @@ impl Boot {
         self.started + MAJORITY_WAIT <= now
     }
 
-    pub(super) fn ask_sites(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    pub(super) fn ask_sites(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         self.sites.get_or_insert_with(|| {
             let names = at.compute.sites().map(|state| &state.site.name);
             let names = Vec::from_iter(names.filter(|name| !at.compute.sent_to(name).is_empty()).cloned());
             effects.extend(names.iter().cloned().map(Effect::AskSite));
-            names.into_iter().map(|name| (name, Question::Open)).collect()
+            names.into_iter().map(|name| (name, SiteQuery::Open)).collect()
         });
     }
 
     pub(super) fn answered(&mut self, site: &str, taken_over: Vec<VpsId>, now: Duration) {
-        if let Some(question) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
-            *question = Question::Answered(now, taken_over);
+        if let Some(query) = self.sites.as_mut().and_then(|sites| sites.get_mut(site)) {
+            *query = SiteQuery::Answered(now, taken_over);
         }
     }
 
@@ -64,7 +64,7 @@ impl Boot {
     pub(super) fn holds(
         &mut self,
         planned: &PlannedAction,
-        (at, is_confirmed): (Situation<'_>, bool),
+        (at, is_confirmed): (HostContext<'_>, bool),
         effects: &mut Vec<Effect>,
     ) -> bool {
         #[cfg(bug = "boot_starts_at_once")]
@@ -82,24 +82,24 @@ impl Boot {
             }
             // The snapshot of a copy would have outdated data and the present time. A host with an
             // old disk would also repeat the copies in the log that it catches up with.
-            (_, Action::Probed(vps, ..)) | (ActionKey::Look(vps, _) | ActionKey::Routine(vps, _), _) => {
+            (_, Action::Probed(vps, ..)) | (ActionKey::DetectChanges(vps, _) | ActionKey::Routine(vps, _), _) => {
                 self.awaits_site(*vps, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
             }
             _ => false,
         }
     }
 
-    fn awaits_site(&mut self, vps: VpsId, at: Situation<'_>, effects: &mut Vec<Effect>) -> bool {
-        self.sites.iter_mut().flatten().any(|(site, question)| match question {
-            Question::Open => at.compute.sent_to(site).contains(&vps),
-            Question::Answered(_, taken_over) if !taken_over.contains(&vps) => false,
+    fn awaits_site(&mut self, vps: VpsId, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
+        self.sites.iter_mut().flatten().any(|(site, query)| match query {
+            SiteQuery::Open => at.compute.sent_to(site).contains(&vps),
+            SiteQuery::Answered(_, taken_over) if !taken_over.contains(&vps) => false,
             // The site names a server until it has heard of its failback.
-            Question::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == vps) => {
+            SiteQuery::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == vps) => {
                 false
             }
-            Question::Answered(since, _) => {
+            SiteQuery::Answered(since, _) => {
                 if *since + SITE_INTERVAL <= at.now {
-                    *question = Question::Open;
+                    *query = SiteQuery::Open;
                     effects.push(Effect::AskSite(site.clone()));
                 }
                 true
@@ -112,7 +112,7 @@ impl Boot {
 fn is_over(name: &ActionKey, compute: &Compute) -> bool {
     match name {
         ActionKey::Step(job, step, _) => compute.job(*job).and_then(Job::step) != Some(*step),
-        ActionKey::Look(vps, run) | ActionKey::Routine(vps, run) => {
+        ActionKey::DetectChanges(vps, run) | ActionKey::Routine(vps, run) => {
             compute.routine_of(*vps).is_none_or(|routine| routine.run != *run)
         }
         ActionKey::Power(_) | ActionKey::Clear(_) | ActionKey::Spent(_) => false,

@@ -38,7 +38,7 @@ const LAST_GRANTS: (u8, Duration) = (20, Duration::from_millis(500));
 
 /// What a host knows at one moment.
 #[derive(Debug, Clone, Copy)]
-pub struct Situation<'a> {
+pub struct HostContext<'a> {
     /// Its state of the log, which is never older than in an earlier call.
     pub compute: &'a Compute,
     /// The lease that it wants, in seconds; 0: none.
@@ -206,7 +206,7 @@ impl Leases {
         is_resting.then(|| self.leaving.as_ref().and_then(|leaving| leaving.next_grant).unwrap_or(renewal))
     }
 
-    pub(super) fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    pub(super) fn advance(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         if !matches!(self.phase, Phase::Resting) || self.has_left() || self.finish_leaving(at, effects) {
             return;
         }
@@ -225,7 +225,7 @@ impl Leases {
     }
 
     /// Whether a renewal would change anything. An idle host thus leaves the cluster in peace.
-    fn is_needed(&self, at: Situation<'_>) -> bool {
+    fn is_needed(&self, at: HostContext<'_>) -> bool {
         let known = at.compute.leases_of(self.host);
         let has_news = !self.owns_policy(at.compute)
             || (known.policy.absence, known.policy.seconds) != (None, self.seconds(at));
@@ -255,19 +255,19 @@ impl Leases {
 
     /// The length of a lease. Leases are held as soon as they are wanted, and until the log records
     /// that they have ended.
-    fn seconds(&self, at: Situation<'_>) -> u32 {
+    fn seconds(&self, at: HostContext<'_>) -> u32 {
         match (at.compute.host(self.host).map_or(0, |known| known.lease_seconds), at.lease_seconds) {
             (0, seconds) | (seconds, 0) => seconds,
             (logged, wanted) => logged.min(wanted),
         }
     }
 
-    fn lists(&self, at: Situation<'_>) -> Lists {
+    fn lists(&self, at: HostContext<'_>) -> Lists {
         Lists::of(at.compute, self.host, self.seconds(at), &self.spent)
     }
 
     /// A majority has confirmed the state in `at`, or has not answered.
-    pub fn confirmed(&mut self, at: Situation<'_>, is_confirmed: bool, effects: &mut Vec<Effect>) {
+    pub fn confirmed(&mut self, at: HostContext<'_>, is_confirmed: bool, effects: &mut Vec<Effect>) {
         let Phase::Confirming(asked) = self.phase else { return };
         self.phase = Phase::Resting;
         if !is_confirmed {
@@ -291,7 +291,7 @@ impl Leases {
     }
 
     /// Takes the terms over from an earlier process, or tells the cluster that this one stops.
-    fn report_absence(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    fn report_absence(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         let (HostLeases { policy, since }, seconds) = (at.compute.leases_of(self.host), self.seconds(at));
         if !self.has_policy(at.compute) {
             return;
@@ -314,7 +314,7 @@ impl Leases {
         effects.push(Effect::Report(Report::LeasePolicy(since, LeasePolicy { absence, ..policy })));
     }
 
-    fn renew(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
+    fn renew(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let (known, seconds, mut lists) = (at.compute.leases_of(self.host), self.seconds(at), self.lists(at));
         let promised = if known.policy.seconds == 0 { seconds } else { seconds.min(known.policy.seconds) };
         // The lease counts from before the confirmation, so it ends before any later takeover has
@@ -332,7 +332,7 @@ impl Leases {
     }
 
     /// Without a majority only promises renew a lease. Those that the log has waived are still released.
-    fn go_on_alone(&mut self, at: Situation<'_>, asked: Duration, effects: &mut Vec<Effect>) {
+    fn go_on_alone(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let problem = Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.note_outcome(asked, Err(problem));
         let lists = self.lists(at);
@@ -355,7 +355,7 @@ impl Leases {
     }
 
     /// The standbys have answered [`Effect::AskStandbys`], or the time for that is over.
-    pub fn promised(&mut self, at: Situation<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
+    pub fn promised(&mut self, at: HostContext<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
         if let Phase::Asking(asked, seconds) = self.phase {
             self.phase = Phase::Resting;
             self.grant_alone(at, (asked, seconds), promised, effects);
@@ -364,7 +364,7 @@ impl Leases {
 
     fn grant_alone(
         &mut self,
-        at: Situation<'_>,
+        at: HostContext<'_>,
         (asked, seconds): (Duration, u32),
         promised: &Promised,
         effects: &mut Vec<Effect>,
@@ -382,7 +382,7 @@ impl Leases {
 
     /// Takes the long lease once the log has this process's own report of its stop. The lease
     /// counts from before that report, so it ends before any host has waited for it.
-    fn finish_leaving(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) -> bool {
+    fn finish_leaving(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
         let (known, lists) = (at.compute.leases_of(self.host), || self.lists(at));
         let Some(leaving) = &self.leaving else { return false };
         let is_logged = known.policy.absence == Some(leaving.absence);
@@ -412,7 +412,7 @@ impl Leases {
 
     fn send(
         &mut self,
-        at: Situation<'_>,
+        at: HostContext<'_>,
         mut grant: LeaseGrant,
         purpose: Purpose,
         effects: &mut Vec<Effect>,
@@ -428,7 +428,7 @@ impl Leases {
     /// The engine service has answered the request of [`Effect::Lease`].
     pub fn granted(
         &mut self,
-        at: Situation<'_>,
+        at: HostContext<'_>,
         answer: Result<EngineResponse, Problem>,
         effects: &mut Vec<Effect>,
     ) {

@@ -15,7 +15,7 @@ use log_format::ids::{HostId, VpsId};
 
 use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
-use super::leases::{Leases, Promised, Promises, Situation};
+use super::leases::{Leases, Promised, Promises, HostContext};
 use super::servers::{
     Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start, planned_actions,
 };
@@ -112,13 +112,13 @@ impl Reconciler {
 
     /// Does what is due. Call it when the state has changed, after each result, and at
     /// [`Self::next_time`].
-    pub fn advance(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    pub fn advance(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         if !self.is_stopping && at.compute.host(self.host).is_some() {
             self.boot.ask_sites(at, effects);
             self.observe_if_due(at, effects);
             self.advance_actions(at, effects);
             let is_coming = |(name, (_, stage)): (&ActionKey, &(PlannedAction, Stage))| {
-                matches!(name, ActionKey::Look(..) | ActionKey::Routine(..))
+                matches!(name, ActionKey::DetectChanges(..) | ActionKey::Routine(..))
                     && !matches!(stage, Stage::Rests(_))
             };
             let is_complete = !self.is_observing && !self.actions.iter().any(is_coming);
@@ -154,7 +154,7 @@ impl Reconciler {
     }
 
     /// A site runs these servers of this cluster; none if it does not answer.
-    pub fn site_answered(&mut self, at: Situation<'_>, site: &str, taken_over: Vec<VpsId>) {
+    pub fn site_answered(&mut self, at: HostContext<'_>, site: &str, taken_over: Vec<VpsId>) {
         self.boot.answered(site, taken_over, at.now);
     }
 
@@ -162,7 +162,7 @@ impl Reconciler {
     /// for which it does. A state that no majority has confirmed may lack a takeover that has ended.
     pub fn promise(
         &mut self,
-        at: Situation<'_>,
+        at: HostContext<'_>,
         (holder, seconds): (HostId, u32),
         servers: Vec<VpsId>,
     ) -> Vec<VpsId> {
@@ -183,7 +183,7 @@ impl Reconciler {
         matches!(self.actions.get(name), Some((_, Stage::Waits(_) | Stage::AwaitsRenewal(_))))
     }
 
-    fn observe_if_due(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    fn observe_if_due(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         let has_ended = self.actions.values().any(|(_, stage)| matches!(stage, Stage::Ended(_)));
         let is_fresh =
             |(revision, asked)| revision == at.compute.revision() && at.now < asked + OBSERVE_INTERVAL;
@@ -206,7 +206,7 @@ impl Reconciler {
     /// The planned actions and the time of the last question, if a new answer is not needed: no
     /// server is to be started or stopped. An answer costs a look at every server, and a run
     /// changes the state several times for each of them.
-    fn plan_from_last_answer(&self, at: Situation<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
+    fn plan_from_last_answer(&self, at: HostContext<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
         let (_, asked) = self.observed.filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
         let wanted = self.plan(at, Some(self.running.as_deref()?));
         let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
@@ -221,13 +221,13 @@ impl Reconciler {
     }
 
     /// The engine service runs these servers; `None`: it does not answer.
-    pub fn observed(&mut self, at: Situation<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
+    pub fn observed(&mut self, at: HostContext<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
         self.running = running.filter(|_| self.only_copies()).map(<[Running]>::to_vec);
         self.is_observing = false;
         self.follow_plan(at, self.plan(at, running), effects);
     }
 
-    fn plan(&self, at: Situation<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
+    fn plan(&self, at: HostContext<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
         let mut planned = match self.boot.is_removed {
             true => actions_after_removal(at.compute, running),
             false => planned_actions(at.compute, self.host, running),
@@ -236,7 +236,7 @@ impl Reconciler {
         planned
     }
 
-    fn follow_plan(&mut self, at: Situation<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
+    fn follow_plan(&mut self, at: HostContext<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
         let by_name = BTreeMap::from_iter(wanted.iter().map(|planned| (&planned.name, planned)));
         self.actions.retain(|name, (known, stage)| {
             let (wanted, is_power) = (by_name.get(name), matches!(name, ActionKey::Power(_)));
@@ -304,7 +304,7 @@ impl Reconciler {
         is_cheap(new) || self.actions.values().filter(counts).count() < most
     }
 
-    fn advance_actions(&mut self, at: Situation<'_>, effects: &mut Vec<Effect>) {
+    fn advance_actions(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         let is_alone = self.boot.is_alone(at.now);
         for (planned, stage) in self.actions.values_mut() {
             if matches!(stage, Stage::Waits(until) if *until <= at.now) {
@@ -402,7 +402,7 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
 fn action_after_renewal(
     planned: &PlannedAction,
     renewal: Result<(), Problem>,
-    at: Situation<'_>,
+    at: HostContext<'_>,
     is_alone: bool,
 ) -> Option<Action> {
     match (&planned.action, renewal) {

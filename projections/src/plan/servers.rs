@@ -35,7 +35,7 @@ pub enum ActionKey {
     /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
     /// Finding out whether a server has changed, for the routine copy of this run.
-    Look(VpsId, RunId),
+    DetectChanges(VpsId, RunId),
     /// The routine copy itself.
     Routine(VpsId, RunId),
     /// Removing a snapshot that a routine copy has displaced.
@@ -45,7 +45,7 @@ pub enum ActionKey {
 impl ActionKey {
     /// Whether the reconciler submits its report together with others, and not the shell.
     pub const fn is_batched(&self) -> bool {
-        matches!(self, Self::Look(..) | Self::Routine(..) | Self::Spent(_))
+        matches!(self, Self::DetectChanges(..) | Self::Routine(..) | Self::Spent(_))
     }
 }
 
@@ -153,7 +153,7 @@ impl PlannedAction {
                 };
                 Some(Report::Condition { vps: *vps, generation: self.generation, condition })
             }
-            ActionKey::Look(vps, run) => {
+            ActionKey::DetectChanges(vps, run) => {
                 let is_unchanged = answer == Ok(EngineResponse::Unchanged(true));
                 let result = if is_unchanged { RoutineResult::Unchanged } else { RoutineResult::Changed };
                 Some(Report::Routines(vec![(*vps, *run, result)]))
@@ -292,7 +292,7 @@ fn plan_routine(vps: VpsId, routine: &Routine) -> PlannedAction {
         return PlannedAction::new(ActionKey::Routine(vps, routine.run), Action::Routine(transfer));
     }
     let question = EngineRequest::IsUnchanged(transfer.fence, routine.base, routine.at);
-    PlannedAction::new(ActionKey::Look(vps, routine.run), Action::Request(question, None))
+    PlannedAction::new(ActionKey::DetectChanges(vps, routine.run), Action::Request(question, None))
 }
 
 /// The snapshot transfer that a job's current step needs.

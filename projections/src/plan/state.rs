@@ -20,7 +20,7 @@ use log_format::event::{
 use log_format::ids::{HostId, Salt};
 use log_format::time::Timestamp;
 
-pub use self::kinds::{Keeping, keeping};
+pub use self::kinds::{BackupRule, backup_rule};
 use crate::audit::{Carried, kept_since};
 use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
 use crate::read::{HostsView, ReadModels};
@@ -176,7 +176,7 @@ fn recorded(event: Event, observed_at: Timestamp) -> Recorded {
 
 /// Why an event of a state has no place in a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Unfit {
+pub enum NotRestorable {
     /// This dataset needs a pool, and the host has none.
     NoPool(String),
     /// This job copies to that site, whose pairing is not part of the state.
@@ -185,15 +185,15 @@ pub enum Unfit {
 
 /// Fits an event of a state to the only host of a new cluster. Only jobs that copy to a named host
 /// are switched off. The others have nothing to copy or to erase until a server is restored.
-pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), Unfit> {
+pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
     let Event::Compute(event) = event else { return Ok(()) };
     if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
         let pool = pools.iter().find(|pool| pool.name == dataset.place.pool).or(pools.first());
-        let pool = pool.ok_or_else(|| Unfit::NoPool(dataset.name.clone()))?;
+        let pool = pool.ok_or_else(|| NotRestorable::NoPool(dataset.name.clone()))?;
         dataset.place = PoolRef { host, pool: pool.name.clone() };
     } else if let ComputeEvent::ScheduleDefined(ScheduleDefined { schedule }) = &mut **event {
         if let Destination::Site(site, _) = &schedule.destination {
-            return Err(Unfit::ToSite(schedule.name.clone(), site.clone()));
+            return Err(NotRestorable::ToSite(schedule.name.clone(), site.clone()));
         }
         schedule.is_enabled &= !matches!(schedule.destination, Destination::Host(..));
     } else if let ComputeEvent::UsageRecorded(usage) = &mut **event {

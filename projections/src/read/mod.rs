@@ -41,7 +41,7 @@ pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension, FilterError,
     KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, Shared, SourceRow,
 };
-pub use protection::circumstances::Circumstances;
+pub use protection::attack_context::AttackContext;
 pub use protection::denylist::{
     AllowedRow, AttackReason, DenylistCounts, DenylistQuery, DenylistRow, DenylistSort, DenylistView, Reason,
     SortOrder,
@@ -91,7 +91,8 @@ pub struct ReadModels {
     /// Counts that remain of erased attacks.
     pub history: AttackHistory,
     /// The versions and the geo protection of the time of each attack.
-    pub circumstances: Circumstances,
+    #[serde(rename = "circumstances")]
+    pub attack_context: AttackContext,
     /// The join tokens that are open.
     pub join_tokens: JoinTokensView,
     /// The feeds that the cluster follows.
@@ -183,14 +184,14 @@ impl ReadModels {
             Event::Settings(event) => {
                 self.settings.evolve(index, at, &crate::decide::Settings::as_meant(event, self.level));
                 self.feeds.take_sealed_url(event);
-                self.circumstances.set_geo_protection(index, self.settings.current().geo.is_on);
+                self.attack_context.set_geo_protection(index, self.settings.current().geo.is_on);
                 self.endpoints.evolve(event, (index, at));
             }
             Event::Host(event) => {
                 self.hosts.evolve(index, at, event);
                 self.sessions.evolve_host(event);
                 if let HostEvent::VersionsReported(reported) = event {
-                    self.circumstances.set_versions(index, reported);
+                    self.attack_context.set_versions(index, reported);
                 }
                 if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
                     self.join_tokens.used(*token, *host);
@@ -344,7 +345,7 @@ impl ReadModels {
             hosts,
             settings,
             history,
-            circumstances,
+            attack_context,
             join_tokens,
             feeds,
             license,
@@ -367,7 +368,7 @@ impl ReadModels {
         hosts.put(out);
         settings.put(out);
         history.put(out);
-        circumstances.put(out);
+        attack_context.put(out);
         join_tokens.put(out);
         feeds.put(out);
         license.put(out);

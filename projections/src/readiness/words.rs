@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::event::{BackupTarget, ReplicationInterval, CpuModel, FailoverMode, OwnFailover};
 
 use super::{Gap, GapKind, unfit_standby, unreached_standby};
-use crate::decide::{Compute, Follows, Vps};
+use crate::decide::{Compute, AddressFailover, Vps};
 use crate::read::Hosting;
 
 impl GapKind {
@@ -142,7 +142,7 @@ impl Gap<'_> {
     fn make_follow(&self, compute: &Compute) -> String {
         let mut networks =
             self.servers.iter().flat_map(|vps| compute.move_warnings(vps)).map(|(_, network)| network);
-        match networks.find(|network| compute.follows(network) == Follows::No) {
+        match networks.find(|network| compute.follows(network) == AddressFailover::No) {
             Some(own) if compute.routing_of(own).is_routed || compute.awaits_bridge(own) => {
                 format!("network set {} --on-move HOOK", own.name)
             }

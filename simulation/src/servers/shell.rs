@@ -9,7 +9,7 @@ use log_format::event::{LeaseAbsence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, ProbeVerdict, Report};
 use projections::plan::alone;
-use projections::plan::leases::{Promised, Situation};
+use projections::plan::leases::{Promised, HostContext};
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
 use projections::plan::watch::Watch;
@@ -110,7 +110,7 @@ struct Process<'a> {
     host: HostId,
     shell: Shell,
     reconciler: Reconciler,
-    at: Situation<'a>,
+    at: HostContext<'a>,
     effects: Vec<Effect>,
 }
 
@@ -139,7 +139,7 @@ impl Site {
         let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else { return };
         let lease_seconds = self.lease_seconds.get(&host).copied().unwrap_or(LEASE_SECONDS);
         let reconciler = shell.reconciler.take().unwrap_or_else(|| Reconciler::new(host, now));
-        let at = Situation { compute, lease_seconds, now };
+        let at = HostContext { compute, lease_seconds, now };
         let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
         self.take_answers(&mut process, context);
         self.report_capabilities(&mut process);
@@ -265,7 +265,7 @@ impl Site {
     fn promises(&mut self, host: HostId, (seconds, asked): (u32, Promised), context: &StepContext<'_>) -> Promised {
         let promise = |(standby, servers)| {
             let compute = context.states.get(&standby).filter(|_| !context.cut.contains(&(host, standby)))?;
-            let at = Situation { compute, lease_seconds: 0, now: context.now };
+            let at = HostContext { compute, lease_seconds: 0, now: context.now };
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
             Some((standby, reconciler.promise(at, (host, seconds), servers)))
         };

@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use cli::client::escaped;
 use log_format::ids::LogIndex;
-use projections::audit::{Filter, Outcome, Query, Sought};
+use projections::audit::{Filter, Outcome, Query, SearchTerm};
 use projections::decide::short_name;
 use projections::subjects::WantedSubject;
 
@@ -13,8 +13,8 @@ use crate::commands::log::{self, Until};
 #[derive(Args, Clone)]
 pub(super) struct Search {
     /// An address or network, or a part of an action or target, such as unblock
-    #[arg(value_name = "SEARCH")]
-    sought: Option<String>,
+    #[arg(id = "sought", value_name = "SEARCH")]
+    search_terms: Option<String>,
     /// Only what this user did, also with tokens: an e-mail address or a name
     #[arg(long, value_name = "EMAIL")]
     user: Option<String>,
@@ -40,7 +40,7 @@ pub(super) struct Search {
 impl Search {
     /// Whether it leaves out records within its times.
     pub(super) fn is_filtered(&self) -> bool {
-        [&self.sought, &self.user, &self.customer, &self.result].iter().any(|own| own.is_some())
+        [&self.search_terms, &self.user, &self.customer, &self.result].iter().any(|own| own.is_some())
             || self.no_automatic
     }
 
@@ -54,7 +54,7 @@ impl Search {
         let [since, until] = [self.since, self.until].map(|place| place.map(|place| place.to_string()));
         let mut text = format!("automatic={}", !self.no_automatic);
         for (name, value) in [
-            ("q", &self.sought),
+            ("q", &self.search_terms),
             ("user", &self.user),
             ("customer", &self.customer),
             ("result", &self.result),
@@ -71,7 +71,7 @@ impl Search {
         let filter = Filter {
             audience: log_format::readers::Audience::Administrator,
             user: self.user.as_deref().map(str::to_lowercase),
-            sought: self.sought.as_deref().map(Sought::parse),
+            search_terms: self.search_terms.as_deref().map(SearchTerm::parse),
             of: self.customer.as_deref().map(short_name).map(WantedSubject::Customer),
             result: Outcome::ALL.into_iter().find(|result| self.result.as_deref() == Some(result.name())),
             is_without_automatic: self.no_automatic,

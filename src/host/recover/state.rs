@@ -15,7 +15,7 @@ use log_format::ids::{ClusterId, HostId, Level, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 use projections::decide::Model;
-use projections::plan::state::{self, Unfit};
+use projections::plan::state::{self, NotRestorable};
 
 use super::alone::give_to_host;
 use super::past::{self, Past};
@@ -149,8 +149,8 @@ fn fit(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec
         Ok(()) => true,
         Err(unfit) => {
             match unfit {
-                Unfit::NoPool(dataset) => homeless = Some(dataset),
-                Unfit::ToSite(job, site) => left_out.push((job, site)),
+                NotRestorable::NoPool(dataset) => homeless = Some(dataset),
+                NotRestorable::ToSite(job, site) => left_out.push((job, site)),
             }
             false
         }

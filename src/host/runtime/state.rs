@@ -11,7 +11,7 @@ use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
 use node::{ClusterOverview, Members, Node, Outcome, Trust};
-use projections::feeds::Named;
+use projections::feeds::FeedEntries;
 use projections::host_status::Danger;
 use projections::projection::Progress;
 use tokio::sync::{oneshot, watch};
@@ -166,7 +166,7 @@ pub(crate) struct LoadedFeed {
     pub(crate) name: Text,
     pub(crate) mode: RuleMode,
     pub(crate) digest: FileDigest,
-    pub(crate) named: Arc<Named>,
+    pub(crate) named: Arc<FeedEntries>,
 }
 
 /// The feeds that list an address.

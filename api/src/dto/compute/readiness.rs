@@ -8,7 +8,7 @@ use api_types::compute::{
 use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege};
 use log_format::ids::VpsId;
 use projections::cluster_view::ClusterView;
-use projections::decide::{DefaultsChange, Rights, Safety, Survival, Vps};
+use projections::decide::{DefaultsChange, Rights, EffectiveDefaults, Survival, Vps};
 use projections::readiness::{
     self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
 };
@@ -171,17 +171,17 @@ impl ComputeView<'_> {
         let (after, is_chosen) = (self.compute.defaults_after(change), self.defaults().chosen);
         let seen = self.compute.servers().filter(|vps| sees(rights, vps));
         let servers = Vec::from_iter(seen.map(|vps| (vps, self.compute.safety_under(&after, vps))));
-        let changes = |has: fn(&Vps, &Safety) -> bool, gains: bool| {
+        let changes = |has: fn(&Vps, &EffectiveDefaults) -> bool, gains: bool| {
             let changed =
                 servers.iter().filter(|(vps, new)| has(vps, new) == gains && has(vps, &vps.safety) != gains);
             names(changed.map(|(vps, _)| *vps))
         };
-        let is_copied = |_: &Vps, safety: &Safety| safety.copies.is_some();
-        let fails_over = |vps: &Vps, safety: &Safety| {
+        let is_copied = |_: &Vps, safety: &EffectiveDefaults| safety.copies.is_some();
+        let fails_over = |vps: &Vps, safety: &EffectiveDefaults| {
             safety.copies.is_some()
                 && vps.profile.failover().mode().unwrap_or(safety.failover) == FailoverMode::Automatic
         };
-        let is_backed_up = |vps: &Vps, safety: &Safety| {
+        let is_backed_up = |vps: &Vps, safety: &EffectiveDefaults| {
             safety.backups.is_some() && vps.profile.exclusion != BackupExclusion::Always
         };
         let proofs = |gains: bool| {

@@ -97,9 +97,9 @@ fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<Pieces, ApiEr
         let advice = "a proof has the records of all customers; ask for format=jsonl to get those of yours";
         return Err(ApiError::new(Code::Forbidden, advice));
     }
-    let Filter { user, sought, of, result, is_without_automatic, .. } = &query.filter;
+    let Filter { user, search_terms, of, result, is_without_automatic, .. } = &query.filter;
     let is_filtered =
-        user.is_some() || sought.is_some() || of.is_some() || result.is_some() || *is_without_automatic;
+        user.is_some() || search_terms.is_some() || of.is_some() || result.is_some() || *is_without_automatic;
     if is_filtered || asked.follow || asked.pseudonymise {
         let advice = "a proof has whole chapters as they are; send only from, since and until with it";
         return Err(ApiError::invalid_parameter("format", advice));

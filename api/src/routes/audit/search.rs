@@ -1,7 +1,7 @@
 //! The parameters that the list and the export of the audit log share.
 
 use log_format::ids::LogIndex;
-use projections::audit::{Filter, Outcome, Query, Reader, Sought, kept_since};
+use projections::audit::{Filter, Outcome, Query, Reader, SearchTerm, kept_since};
 use projections::decide::plain_email;
 use serde::Deserialize;
 
@@ -43,7 +43,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
         audience: rights.audience(),
         user: given(user).as_deref().map(plain_email),
-        sought: given(q).as_deref().map(Sought::parse),
+        search_terms: given(q).as_deref().map(SearchTerm::parse),
         of: of.map(|typed| context.view(|views| find_subject(views, rights, &typed))).transpose()?,
         result: result.as_deref().map(parse_result).transpose()?,
         is_without_automatic: automatic == Some(false),

@@ -88,7 +88,7 @@ pub(crate) struct Host {
 
 /// The circumstances of an event.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Circumstances {
+pub(crate) struct EventContext {
     /// The incarnation of the host that sent the command.
     pub(crate) speaker: Incarnation,
     /// The time by that host's clock.
@@ -203,8 +203,8 @@ impl Hosts {
         members.map(|(id, host)| (*id, host)).filter(move |(id, _)| *id != than)
     }
 
-    pub(crate) fn evolve(&mut self, event: &HostEvent, circumstances: Circumstances) {
-        let Circumstances { speaker, observed_at, accepted_at } = circumstances;
+    pub(crate) fn evolve(&mut self, event: &HostEvent, context: EventContext) {
+        let EventContext { speaker, observed_at, accepted_at } = context;
         match event {
             HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token: _ }) => {
                 let (name, addresses) = (name.clone(), addresses.iter().copied().collect());

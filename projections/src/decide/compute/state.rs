@@ -42,7 +42,7 @@ use serde::{Deserialize, Serialize};
 use self::batches::Batch;
 use self::capacity::Capacities;
 use self::copies::{Deleted, History, RecoveryPointFacts, RepositoryState};
-use self::defaults::Safety;
+use self::defaults::EffectiveDefaults;
 use self::failover::{Drain, HostLeases};
 use self::job::{Job, Run};
 use self::networks::{Bridges, Routes};
@@ -123,7 +123,7 @@ pub struct Vps {
     /// The addresses that were taken from the server, and that it may still run with.
     pub(super) former_addresses: Vec<AllowedAddress>,
     /// What the defaults and its own settings make of it.
-    pub safety: Safety,
+    pub safety: EffectiveDefaults,
     /// The names of the schedules that select it, in order.
     pub(super) schedules: Vec<String>,
     /// The forwards and names that have not come with it, until it gets them or a person gives them up.

@@ -13,7 +13,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::aged::{Aged, Bound};
+use super::expiring_map::{ExpiringMap, Bound};
 use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
@@ -169,11 +169,11 @@ pub(crate) struct Addresses {
     pub(crate) pairs: AttackedPairs,
     histories: Histories,
     /// When an administrator released an address.
-    released: Aged<IpAddr, ()>,
+    released: ExpiringMap<IpAddr, ()>,
     /// How often in a row a port was blocked.
-    port_blocks: Aged<(IpAddr, u16), u32>,
+    port_blocks: ExpiringMap<(IpAddr, u16), u32>,
     /// The same for blocks at one system.
-    system_blocks: Aged<AtSystem, u32>,
+    system_blocks: ExpiringMap<AtSystem, u32>,
 }
 
 impl Default for Addresses {
@@ -185,9 +185,9 @@ impl Default for Addresses {
             allowed: NetworkList::new(),
             pairs: AttackedPairs::default(),
             histories: Histories::default(),
-            released: Aged::default(),
-            port_blocks: Aged::default(),
-            system_blocks: Aged::default(),
+            released: ExpiringMap::default(),
+            port_blocks: ExpiringMap::default(),
+            system_blocks: ExpiringMap::default(),
         }
     }
 }

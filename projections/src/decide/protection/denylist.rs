@@ -40,7 +40,7 @@ const CORROBORATING_BLOCKS: u32 = 3;
 
 /// The most severe block for an attack; the evidence limits it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Due {
+enum DueBlock {
     /// On SIP ports for minutes, without counting towards the permanent block: the packets may be
     /// forged.
     SoftBlock,
@@ -53,7 +53,7 @@ struct Offence {
     /// The address, or the first address of a network.
     source: IpAddr,
     scope: Scope,
-    due: Due,
+    due: DueBlock,
     reason: BlockReason,
     block: BlockId,
     seen: Observer,
@@ -122,9 +122,9 @@ fn report_attack(
 
 /// The address or network to block: at most what the sensor suggests. Unproven attacks never block
 /// a network, because a forger could choose its addresses.
-fn aimed(source: IpAddr, scope: Scope, due: Due) -> (IpAddr, Scope) {
+fn aimed(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
     match (scope, due) {
-        (Scope::Prefix(length), Due::Block) => blockable(source, length)
+        (Scope::Prefix(length), DueBlock::Block) => blockable(source, length)
             .map_or((source, Scope::Address), |(base, length)| (base, Scope::Prefix(length))),
         (Scope::Address | Scope::Prefix(_), _) => (source, Scope::Address),
         (Scope::AddressPort(_) | Scope::PortAtSystem(_), _) => (source, scope),
@@ -288,13 +288,13 @@ pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
 
 /// The block for an attack: what the sensor suggests, limited by the evidence. Only the threshold
 /// denies an address for good.
-const fn due(sanction: Sanction, evidence: Evidence) -> Option<Due> {
+const fn due(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
     match (sanction, evidence) {
         (Sanction::Observe | Sanction::Shape, _) => None,
-        (Sanction::SoftBlock, _) => Some(Due::SoftBlock),
-        (Sanction::Block | Sanction::Permanent, Evidence::Unproven) => Some(Due::SoftBlock),
+        (Sanction::SoftBlock, _) => Some(DueBlock::SoftBlock),
+        (Sanction::Block | Sanction::Permanent, Evidence::Unproven) => Some(DueBlock::SoftBlock),
         (Sanction::Block | Sanction::Permanent, Evidence::Proven | Evidence::Corroborated) => {
-            Some(Due::Block)
+            Some(DueBlock::Block)
         }
     }
 }
@@ -322,10 +322,10 @@ fn sanction(model: &Model, (offence, address): (Offence, IpAddr), at: Timestamp)
             block_port(model, offence, port, at)
         }
         (_, Scope::Prefix(_), _) => block_network(model, offence, at),
-        (Verdict::Blocked { .. } | Verdict::SoftBlocked { .. }, Scope::Address, Due::SoftBlock) => None,
-        (Verdict::Blocked { .. }, Scope::Address, Due::Block) => slide(model, offence, at),
-        (Verdict::Free, Scope::Address, Due::SoftBlock) => soft_block(model, offence, at),
-        (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::Address, Due::Block) => {
+        (Verdict::Blocked { .. } | Verdict::SoftBlocked { .. }, Scope::Address, DueBlock::SoftBlock) => None,
+        (Verdict::Blocked { .. }, Scope::Address, DueBlock::Block) => extend_block(model, offence, at),
+        (Verdict::Free, Scope::Address, DueBlock::SoftBlock) => soft_block(model, offence, at),
+        (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::Address, DueBlock::Block) => {
             escalate(model, offence, at)
         }
     }
@@ -369,8 +369,8 @@ fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Opti
 fn port_block_detail(model: &Model, offence: &Offence, port: u16, at: Timestamp) -> (Sanction, Timestamp) {
     let source = offence.source;
     match offence.due {
-        Due::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
-        Due::Block => {
+        DueBlock::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
+        DueBlock::Block => {
             let repetition = model.addresses.port_blocks_counted(source, port, at).saturating_add(1);
             (Sanction::Block, escalation::port_block_until(repetition, at))
         }
@@ -391,12 +391,12 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
 }
 
 /// Extends the block of a source that attacks during it. It stays the same block and counts once.
-fn slide(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     if model.settings.is_flat() {
         return None;
     }
     let held = model.addresses.blocks.strongest(offence.source, at).filter(|held| held.detail.is_dynamic)?;
-    let until = escalation::slid_until(held.detail.length, held.until, at)?;
+    let until = escalation::extended_until(held.detail.length, held.until, at)?;
     let (id, block_count) = (held.id, held.detail.block_count);
     dynamic_block(model, Offence { block: id, ..offence }, (Sanction::Block, until, block_count))
 }

@@ -53,7 +53,7 @@ pub(in crate::decide) fn port_block_until(repetition: u32, at: Timestamp) -> Tim
 
 /// The new end of a block whose source attacks at `at`. `None` while half of its length remains: a
 /// busy attacker then causes two entries for each length, not thousands.
-pub(in crate::decide) fn slid_until(length: Duration, until: Timestamp, at: Timestamp) -> Option<Timestamp> {
+pub(in crate::decide) fn extended_until(length: Duration, until: Timestamp, at: Timestamp) -> Option<Timestamp> {
     let length = length.min(LONGEST_SLIDE);
     (until.since(at) < length / 2).then(|| at.after(length))
 }
@@ -96,9 +96,9 @@ mod tests {
     fn a_block_slides_only_in_its_second_half_and_by_a_day_at_most() {
         let at = |hours: u64| Timestamp::from_seconds(hours * 3_600);
         let hours = |hours: u64| Duration::from_secs(hours * 3_600);
-        assert_eq!(slid_until(hours(4), at(104), at(102)), None, "half of it remains");
-        assert_eq!(slid_until(hours(4), at(104), at(103)), Some(at(107)));
-        assert_eq!(slid_until(hours(96), at(196), at(185)), Some(at(209)));
+        assert_eq!(extended_until(hours(4), at(104), at(102)), None, "half of it remains");
+        assert_eq!(extended_until(hours(4), at(104), at(103)), Some(at(107)));
+        assert_eq!(extended_until(hours(96), at(196), at(185)), Some(at(209)));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Rules and state of the protection: blocks, lists, feeds, and the settings that control them.
 
 pub(super) mod addresses;
-mod aged;
+mod expiring_map;
 pub(super) mod denylist;
 pub(super) mod endpoints;
 pub(super) mod escalation;

@@ -90,7 +90,7 @@ pub struct AddressRules {
     /// feeds' files know it.
     pub feeds: Option<IpNet>,
     /// Whether its country is blocked. This is not in the log either.
-    pub border: Border,
+    pub country_access: CountryAccess,
     /// Whether the log knows it as a source of working phones, a trunk or a business partner.
     pub is_known_source: bool,
     /// Whether the answering host knows it as one. The host remembers a source for a day after its
@@ -112,7 +112,7 @@ impl AddressRules {
 
 /// Whether an address may connect because of its country.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Border {
+pub enum CountryAccess {
     /// Its country may connect, or is unknown.
     #[default]
     Open,
@@ -235,10 +235,10 @@ fn weigh(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
         Step::Feeds => {
             held.feeds.map(|network| Verdict::Denied { network, until: None }).ok_or(Passed::OnNoFeed)
         }
-        Step::Countries => match held.border {
-            Border::Open => Err(Passed::OpenCountry),
-            Border::Exempt => Err(Passed::LocalFacts),
-            Border::Closed(network) => Ok(Verdict::Denied { network, until: None }),
+        Step::Countries => match held.country_access {
+            CountryAccess::Open => Err(Passed::OpenCountry),
+            CountryAccess::Exempt => Err(Passed::LocalFacts),
+            CountryAccess::Closed(network) => Ok(Verdict::Denied { network, until: None }),
         },
         Step::Accept => Ok(Verdict::Free),
     }
@@ -296,12 +296,12 @@ mod tests {
             block in prop::option::of(block()),
             permanent in prop::option::of(network()),
             feeds in prop::option::of(network()),
-            border in prop_oneof![Just(Border::Open), Just(Border::Exempt), network().prop_map(Border::Closed)],
+            country_access in prop_oneof![Just(CountryAccess::Open), Just(CountryAccess::Exempt), network().prop_map(CountryAccess::Closed)],
         ) -> AddressRules {
             let ports = BlockedPorts { asked, others };
             let lists = [allowed, denied].map(|network| network.map(|network| (network, None)));
             let [allowed, denied] = lists;
-            AddressRules { never, allowed, denied, ports, block, permanent, feeds, border, ..AddressRules::default() }
+            AddressRules { never, allowed, denied, ports, block, permanent, feeds, country_access, ..AddressRules::default() }
         }
     }
 
@@ -357,7 +357,7 @@ mod tests {
 
         #[test]
         fn cluster_rules_override_feeds(held in held()) {
-            let held = AddressRules { border: Border::Open, ..held };
+            let held = AddressRules { country_access: CountryAccess::Open, ..held };
             let without = verdict(&AddressRules { feeds: None, ..held });
             if without == Verdict::Free {
                 prop_assert_eq!(drops(verdict(&held)), held.feeds.is_some());
@@ -368,8 +368,8 @@ mod tests {
 
         #[test]
         fn a_country_decides_only_where_nothing_else_does(held in held()) {
-            let without = verdict(&AddressRules { border: Border::Open, ..held });
-            let expected = drops(without) || without == Verdict::Free && matches!(held.border, Border::Closed(_));
+            let without = verdict(&AddressRules { country_access: CountryAccess::Open, ..held });
+            let expected = drops(without) || without == Verdict::Free && matches!(held.country_access, CountryAccess::Closed(_));
             prop_assert_eq!(drops(verdict(&held)), expected);
         }
 

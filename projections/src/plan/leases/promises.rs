@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::{JobKind, Output, Step};
 use log_format::ids::{HostId, VpsId};
 
-use super::Situation;
+use super::HostContext;
 use crate::decide::{Compute, Job, Vps};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
@@ -62,7 +62,7 @@ impl Promises {
     /// Promises those of these servers that are `holder`'s, and that nobody is taking over.
     pub(in crate::plan) fn give(
         &mut self,
-        at: Situation<'_>,
+        at: HostContext<'_>,
         (holder, seconds): (HostId, u32),
         mut servers: Vec<VpsId>,
     ) -> Vec<VpsId> {

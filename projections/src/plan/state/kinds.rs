@@ -12,7 +12,7 @@ type PresentValue = fn(&ReadModels) -> Vec<Event>;
 
 /// What a state keeps of a kind. Apart from this, the audit log keeps its records.
 #[derive(Debug, Clone, Copy)]
-pub enum Keeping {
+pub enum BackupRule {
     /// All its events that never expire, in the order of the log.
     History,
     /// Its present value. These follow the history, in the order of their kinds' codes.
@@ -25,7 +25,7 @@ pub enum Keeping {
 
 /// What a state keeps of a kind. There is no wildcard, so that each new kind has to answer.
 #[expect(clippy::too_many_lines, reason = "one flat match: an arm for each kind")]
-pub fn keeping(kind: Kind) -> Keeping {
+pub fn backup_rule(kind: Kind) -> BackupRule {
     match kind {
         // Lists and settings.
         Kind::AddressAllowed
@@ -46,7 +46,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::LicenseRemoved
         | Kind::EncryptionSet
         | Kind::OverbookingSet
-        | Kind::BillingZoneSet => Keeping::History,
+        | Kind::BillingZoneSet => BackupRule::History,
         // Users and their rights.
         Kind::RoleDefined
         | Kind::RoleRemoved
@@ -58,7 +58,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::TotpEnrolled
         | Kind::TotpRemoved
         | Kind::ApiTokenCreated
-        | Kind::ApiTokensRevoked => Keeping::History,
+        | Kind::ApiTokensRevoked => BackupRule::History,
         // Customers. The fold of a removal keeps what they have at that point of the history.
         Kind::PartitionCreated
         | Kind::PartitionRemoved
@@ -74,7 +74,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::HomeCountrySet
         | Kind::CertificateNamesGiven
         | Kind::QuotasSet
-        | Kind::LimitsImposed => Keeping::History,
+        | Kind::LimitsImposed => BackupRule::History,
         // Networks.
         Kind::NetworkDefined
         | Kind::NetworkRemoved
@@ -82,51 +82,51 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::NetworkPolicySet
         | Kind::NetworkRoutingSet
         | Kind::NetworkFenceSet
-        | Kind::NetworkOffered => Keeping::History,
+        | Kind::NetworkOffered => BackupRule::History,
         // An upgrade opens some without an event.
-        Kind::NetworkReachSet => Keeping::HistoryAndPresent(openings),
+        Kind::NetworkReachSet => BackupRule::HistoryAndPresent(openings),
         // What bills are made of.
-        Kind::UsageRecorded | Kind::OutageEnded => Keeping::History,
+        Kind::UsageRecorded | Kind::OutageEnded => BackupRule::History,
         // The automatic ones expire in the log.
-        Kind::AddressDenied => Keeping::HistoryAndPresent(automatic_denials),
+        Kind::AddressDenied => BackupRule::HistoryAndPresent(automatic_denials),
         // A cluster from before call records keeps none until a person chooses; no event says so.
-        Kind::CallRecordsSet => Keeping::HistoryAndPresent(call_choices),
-        Kind::DatasetDefined => Keeping::Present(datasets),
-        Kind::RepositoryDefined => Keeping::Present(repositories),
-        Kind::RepositoryRemovalSet => Keeping::Present(removal_choices),
-        Kind::ScheduleDefined => Keeping::Present(jobs),
-        Kind::FailoverSet => Keeping::Present(failover_policies),
-        Kind::DefaultsSet => Keeping::Present(defaults),
-        Kind::DefaultsFollowed => Keeping::Present(following_jobs),
-        Kind::PartitionDescribed => Keeping::Present(descriptions),
-        Kind::ServerRemembered => Keeping::Present(|views| views.compute.grants()),
+        Kind::CallRecordsSet => BackupRule::HistoryAndPresent(call_choices),
+        Kind::DatasetDefined => BackupRule::Present(datasets),
+        Kind::RepositoryDefined => BackupRule::Present(repositories),
+        Kind::RepositoryRemovalSet => BackupRule::Present(removal_choices),
+        Kind::ScheduleDefined => BackupRule::Present(jobs),
+        Kind::FailoverSet => BackupRule::Present(failover_policies),
+        Kind::DefaultsSet => BackupRule::Present(defaults),
+        Kind::DefaultsFollowed => BackupRule::Present(following_jobs),
+        Kind::PartitionDescribed => BackupRule::Present(descriptions),
+        Kind::ServerRemembered => BackupRule::Present(|views| views.compute.grants()),
         Kind::AcmeSet | Kind::CertificateChanged => {
-            Keeping::Present(|views| views.compute.certificate_choices().collect())
+            BackupRule::Present(|views| views.compute.certificate_choices().collect())
         }
         Kind::DatasetRemoved | Kind::ScheduleRemoved => {
-            Keeping::Not("the present values lack what was removed")
+            BackupRule::Not("the present values lack what was removed")
         }
         Kind::VpsAdded | Kind::VpsChanged | Kind::VpsRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
-            Keeping::Not("ServerRemembered has the settings, and a backup the data")
+            BackupRule::Not("ServerRemembered has the settings, and a backup the data")
         }
-        Kind::ChoicesFound => Keeping::Not("a recovered cluster gets the settings themselves"),
+        Kind::ChoicesFound => BackupRule::Not("a recovered cluster gets the settings themselves"),
         Kind::CertificateNoted | Kind::KeysExposed | Kind::CertificateRevoked => {
-            Keeping::Not("it is about the certificates of the lost cluster's servers")
+            BackupRule::Not("it is about the certificates of the lost cluster's servers")
         }
-        Kind::RecordCarried => Keeping::Not("it is carried on with the audit log"),
+        Kind::RecordCarried => BackupRule::Not("it is carried on with the audit log"),
         Kind::AttackObserved
         | Kind::AuthFailuresCounted
         | Kind::NoteObserved
         | Kind::KnownSourcesSeen
         | Kind::PhonesSpared
         | Kind::KnownSourceRemoved
-        | Kind::AttackRolledUp => Keeping::Not("attack data must not outlast its erasure"),
+        | Kind::AttackRolledUp => BackupRule::Not("attack data must not outlast its erasure"),
         Kind::AddressBlocked
         | Kind::AddressReleased
         | Kind::PartitionUnblocked
         | Kind::UnblockEnded
         | Kind::AlertSilenced
-        | Kind::SlotsReset => Keeping::Not("it ends by itself"),
+        | Kind::SlotsReset => BackupRule::Not("it ends by itself"),
         Kind::HostEnrolled
         | Kind::HostActive
         | Kind::HostInactive
@@ -149,7 +149,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::DrainSet
         | Kind::FaultObserved
         | Kind::PublicAddressesFound
-        | Kind::FenceKeySet => Keeping::Not("it is about a lost host"),
+        | Kind::FenceKeySet => BackupRule::Not("it is about a lost host"),
         Kind::ClusterForced
         | Kind::TailLossAccepted
         | Kind::LevelRaised
@@ -161,20 +161,20 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::StateSaved
         | Kind::OldEventsExpire
         | Kind::StateBackedUp
-        | Kind::StateRestored => Keeping::Not("it is about the lost log"),
+        | Kind::StateRestored => BackupRule::Not("it is about the lost log"),
         Kind::SignedIn
         | Kind::SessionsEnded
         | Kind::UserSignedIn
         | Kind::SessionsUsed
         | Kind::ApiTokensUsed
         | Kind::SignInsFailed
-        | Kind::TotpFailed => Keeping::Not("sessions end with their cluster"),
+        | Kind::TotpFailed => BackupRule::Not("sessions end with their cluster"),
         Kind::ChangeRequested
         | Kind::CallerIdentified
         | Kind::RequestNoted
         | Kind::VpsEntered
         | Kind::CallsRead
-        | Kind::SnapshotRemoved => Keeping::Not("only the audit log needs it"),
+        | Kind::SnapshotRemoved => BackupRule::Not("only the audit log needs it"),
         Kind::LoginMailOrdered
         | Kind::MessagesQueued
         | Kind::MessageClaimed
@@ -188,7 +188,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::MailTested
         | Kind::MailTestRefused
         | Kind::WebhookTested => {
-            Keeping::Not("the new cluster sends its own messages, and raises its own alerts")
+            BackupRule::Not("the new cluster sends its own messages, and raises its own alerts")
         }
         Kind::FeedRefreshed
         | Kind::FeedFailed
@@ -206,7 +206,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::CertificateIssued
         | Kind::CertificateFailed
         | Kind::CertificateInstalled
-        | Kind::RenewalRescheduled => Keeping::Not("the new cluster finds it out again"),
+        | Kind::RenewalRescheduled => BackupRule::Not("the new cluster finds it out again"),
         Kind::VpsPowerSet
         | Kind::VpsObserved
         | Kind::VpsMoved
@@ -223,7 +223,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::TestCallMade
         | Kind::DiallingLearned
         | Kind::TollsAllowed
-        | Kind::CallBaselineLearned => Keeping::Not("it is about a lost server, and a restored one is another"),
+        | Kind::CallBaselineLearned => BackupRule::Not("it is about a lost server, and a restored one is another"),
         Kind::JobStarted
         | Kind::JobStepDone
         | Kind::JobStepFailed
@@ -241,7 +241,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::BatchOrdered
         | Kind::BatchAdvanced
         | Kind::BatchCancelled
-        | Kind::UpdateDefined => Keeping::Not("it is about work on the lost hosts"),
+        | Kind::UpdateDefined => BackupRule::Not("it is about work on the lost hosts"),
         Kind::LeftoversNoted
         | Kind::LeftoverRemoved
         | Kind::RecoveryPointKept
@@ -254,7 +254,7 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::ImageRemoved
         | Kind::VpsKept
         | Kind::VpsUndeleted
-        | Kind::VpsPurged => Keeping::Not("the pools are lost, and a repository lists its own backups"),
+        | Kind::VpsPurged => BackupRule::Not("the pools are lost, and a repository lists its own backups"),
         Kind::SiteDefined
         | Kind::SiteRemoved
         | Kind::SiteJudged
@@ -263,19 +263,19 @@ pub fn keeping(kind: Kind) -> Keeping {
         | Kind::SiteAllowlistSet
         | Kind::ServerLocationSet
         | Kind::SourceServerSet
-        | Kind::PowerAtSiteSet => Keeping::Not("a site must not take two clusters for one source"),
+        | Kind::PowerAtSiteSet => BackupRule::Not("a site must not take two clusters for one source"),
     }
 }
 
 pub(super) fn has_history(kind: Kind) -> bool {
-    matches!(keeping(kind), Keeping::History | Keeping::HistoryAndPresent(_))
+    matches!(backup_rule(kind), BackupRule::History | BackupRule::HistoryAndPresent(_))
 }
 
 /// The present values of all kinds that have one.
 pub(super) fn present_values(views: &ReadModels) -> Vec<Event> {
     let mut events = Vec::new();
     for kind in Kind::ALL {
-        if let Keeping::Present(value) | Keeping::HistoryAndPresent(value) = keeping(kind) {
+        if let BackupRule::Present(value) | BackupRule::HistoryAndPresent(value) = backup_rule(kind) {
             events.extend(value(views).into_iter().filter(|event| event.kind() == kind));
         }
     }

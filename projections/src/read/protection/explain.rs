@@ -13,7 +13,7 @@ use super::denylist::{AllowedRow, DenylistRow};
 use super::notes::NoteRow;
 use super::known_sources::KnownSourceRow;
 use crate::address::canonical;
-use crate::decide::precedence::{self, Border, AddressRules, LiveBlock, Passed, Ruling};
+use crate::decide::precedence::{self, CountryAccess, AddressRules, LiveBlock, Passed, Ruling};
 use crate::decide::{Endpoint, Exclusion, Verdict, Vps};
 use crate::read::{Page, ReadModels};
 
@@ -62,7 +62,7 @@ pub struct Explanation<'a> {
     /// Data that only the answering host has.
     pub here: LocalFacts,
     /// Whether its country is blocked.
-    pub border: Border,
+    pub country_access: CountryAccess,
     /// Blocks and denials in force, including those of single ports and of networks around it.
     pub blocks: Vec<DenylistRow<'a>>,
     /// The allowance that decided.
@@ -103,15 +103,15 @@ impl ReadModels {
         now: Timestamp,
     ) -> Explanation<'_> {
         let address = canonical(address);
-        let border = match here.country.filter(|country| self.settings.current().geo.drops(*country)) {
-            None => Border::Open,
-            Some(_) if here.is_known_source => Border::Exempt,
-            Some(_) => Border::Closed(IpNet::from(address)),
+        let country_access = match here.country.filter(|country| self.settings.current().geo.drops(*country)) {
+            None => CountryAccess::Open,
+            Some(_) if here.is_known_source => CountryAccess::Exempt,
+            Some(_) => CountryAccess::Closed(IpNet::from(address)),
         };
         let blocks = Vec::from_iter(self.denylist.rows_of(address, now));
         let held = AddressRules {
             feeds: here.feeds,
-            border,
+            country_access,
             is_known_here: here.is_known_source,
             ..self.held(address, port, now)
         };
@@ -136,7 +136,7 @@ impl ReadModels {
             ruling,
             mode: self.settings.current().mode,
             here,
-            border,
+            country_access,
             blocks,
             allowed,
             attacks_total: hosts.iter().map(|(_, count)| count).sum(),

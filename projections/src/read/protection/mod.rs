@@ -1,7 +1,7 @@
 //! Read models of the protection: attacks, blocks, lists, settings, and why an address is blocked.
 
 pub(super) mod attacks;
-pub(super) mod circumstances;
+pub(super) mod attack_context;
 pub(super) mod denylist;
 pub(super) mod endpoints;
 pub(super) mod explain;

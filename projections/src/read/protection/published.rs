@@ -4,20 +4,20 @@ use log_format::event::{Evidence, Sanction};
 use log_format::time::Timestamp;
 
 use super::denylist::{DenylistRow, Reason};
-use crate::feeds::Named;
+use crate::feeds::FeedEntries;
 use crate::read::ReadModels;
 
 impl ReadModels {
     /// Addresses that others may safely block, too. It leaves out unproven attacks, administrators'
     /// own denials, the cluster's virtual servers, and networks with any allowed address.
-    pub fn proven(&self, now: Timestamp) -> Named {
+    pub fn proven(&self, now: Timestamp) -> FeedEntries {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
             Reason::Attack(reason) => Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction,
             Reason::Manual { note: _ } => false,
         };
         let rows = self.denylist.rows(now).filter(is_proven);
         let whole = rows.filter(|row| row.scope.is_whole()).map(|row| row.network());
-        Named::of(whole.filter(|network| {
+        FeedEntries::of(whole.filter(|network| {
             let allowed = &self.denylist.allowed;
             let is_allowed = allowed.covering(network.addr(), now).next().is_some()
                 || allowed.within(network, now).next().is_some();

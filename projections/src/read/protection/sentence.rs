@@ -11,7 +11,7 @@ use super::denylist::{AttackReason, DenylistRow, Reason};
 use super::explain::{Explanation, PanicOpened};
 use super::known_sources::KnownSourceRow;
 use crate::address::NeverBlocked;
-use crate::decide::precedence::{Border, Passed, Step};
+use crate::decide::precedence::{CountryAccess, Passed, Step};
 use crate::decide::{Exclusion, SYSTEM, Verdict};
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
@@ -31,15 +31,15 @@ impl Explanation<'_> {
             }
             Verdict::Free => self.around_phones().unwrap_or_else(|| self.free()),
         };
-        match (self.border, self.ruling.step) {
-            (Border::Open, _) | (Border::Closed(_), Step::Countries) => {}
-            (Border::Closed(_), _) if self.ruling.verdict.drops() => {
+        match (self.country_access, self.ruling.step) {
+            (CountryAccess::Open, _) | (CountryAccess::Closed(_), Step::Countries) => {}
+            (CountryAccess::Closed(_), _) if self.ruling.verdict.drops() => {
                 text.push_str(" Its country is blocked as well.");
             }
-            (Border::Exempt, Step::Accept) => {
+            (CountryAccess::Exempt, Step::Accept) => {
                 text.push_str(" Its country is blocked, but this host knows it as a phone or a carrier.");
             }
-            (Border::Closed(_) | Border::Exempt, _) => {}
+            (CountryAccess::Closed(_) | CountryAccess::Exempt, _) => {}
         }
         if self.ruling.passed.iter().any(|(_, why)| *why == Passed::Spared) {
             text.push_str(" A denied network or a feed has it, but spares it as a phone or a carrier.");

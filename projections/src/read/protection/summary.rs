@@ -117,7 +117,7 @@ impl SummaryView {
             kept: kinds.iter().map(|kind| kind.kept).sum(),
             dropped: attacks.dropped(),
             blocked: denylist.counts(now),
-            per_minute: self.pulse(now),
+            per_minute: self.attacks_per_minute(now),
             kinds,
             latest: self.latest_rows(denylist, now).take(latest).collect(),
         }
@@ -140,13 +140,13 @@ impl SummaryView {
         }
     }
 
-    fn pulse(&self, now: Timestamp) -> [u64; PULSE_MINUTES] {
-        let mut pulse = [0; PULSE_MINUTES];
-        for (minute, slot) in (0..=minute_of(now)).rev().zip(pulse.iter_mut().rev()) {
+    fn attacks_per_minute(&self, now: Timestamp) -> [u64; PULSE_MINUTES] {
+        let mut attacks_per_minute = [0; PULSE_MINUTES];
+        for (minute, slot) in (0..=minute_of(now)).rev().zip(attacks_per_minute.iter_mut().rev()) {
             let kinds = self.minutes.get(&minute).into_iter().flat_map(BTreeMap::values);
             *slot = kinds.map(|count| u64::from(*count)).sum();
         }
-        pulse
+        attacks_per_minute
     }
 
     fn latest_rows<'a>(

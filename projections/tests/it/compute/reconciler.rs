@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant, Running};
-use projections::plan::leases::Situation;
+use projections::plan::leases::HostContext;
 use projections::plan::reconciler::{Effect, Reconciler};
 
 use super::*;
@@ -32,8 +32,8 @@ impl Process {
         process
     }
 
-    fn at<'a>(&self, cluster: &'a Cluster) -> Situation<'a> {
-        Situation { compute: cluster.state(), lease_seconds: self.lease_seconds, now: self.now }
+    fn at<'a>(&self, cluster: &'a Cluster) -> HostContext<'a> {
+        HostContext { compute: cluster.state(), lease_seconds: self.lease_seconds, now: self.now }
     }
 
     fn take<T>(&mut self, pick: impl Fn(&Effect) -> Option<T>) -> Vec<T> {

@@ -116,7 +116,7 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
     cluster.report(ONE, Report::Bridges(vec![(single("br7"), BridgeState::Missing)]));
     assert_eq!(
         (cluster.state().is_own(&single("br7")), cluster.state().follows(&single("br7"))),
-        (Some(false), Follows::No)
+        (Some(false), AddressFailover::No)
     );
 }
 

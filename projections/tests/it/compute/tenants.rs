@@ -218,7 +218,7 @@ fn a_copy_that_never_ends_delays_no_other_server() {
 #[test]
 fn a_customer_has_a_rate_limit_of_alert_mails() {
     let (mut cluster, _) = with_customer(9);
-    let about = projections::alerts::About::server(cluster.vps("a"));
+    let about = projections::alerts::AlertTarget::server(cluster.vps("a"));
     let alert = |number: usize| {
         let alert = about.alert(projections::alerts::AlertKind::TrunksOff, "it fails", "mend it");
         Alert { id: format!("{number}"), ..alert }

@@ -9,7 +9,7 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
 use log_format::event::ProblemCode;
 use log_format::ids::{LogIndex, VpsId};
-use projections::plan::leases::Situation;
+use projections::plan::leases::HostContext;
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
 use tokio::sync::watch;
@@ -31,14 +31,14 @@ impl EngineHost {
     /// Hands the reconciler the present state and time. Its effects wait for the task.
     pub(super) fn reconcile<T>(
         &self,
-        call: impl FnOnce(&mut Reconciler, Situation<'_>, &mut Vec<Effect>) -> T,
+        call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>) -> T,
     ) -> T {
         let lease_seconds = self.wanted_lease_seconds();
         // The state is read under the lock, so the reconciler never sees an older one than before.
         let (reconciler, effects) = &mut *lock(&self.reconciler);
         let result = call(
             reconciler,
-            Situation { compute: &self.host.views().compute, lease_seconds, now: since_boot() },
+            HostContext { compute: &self.host.views().compute, lease_seconds, now: since_boot() },
             effects,
         );
         *lock(&self.host.state.misses_renewals_from) = reconciler.leases.misses_renewals_from();
@@ -46,7 +46,7 @@ impl EngineHost {
     }
 
     /// The same for a result, which wakes the task and all that wait for the reconciler.
-    pub(super) fn tell(&self, call: impl FnOnce(&mut Reconciler, Situation<'_>, &mut Vec<Effect>)) {
+    pub(super) fn tell(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
         self.reconcile(call);
         self.results.send_replace(());
     }

@@ -3,7 +3,7 @@
 use api_types::compute::{PeerSide, QualitySeries, RecentCalls, Service};
 use calls::Streak;
 use log_format::outcomes::{AudioOutcomes, Outcome};
-use projections::alerts::{About, AlertKind};
+use projections::alerts::{AlertTarget, AlertKind};
 use projections::decide::RecordedSystem;
 
 use super::phones::Blocks;
@@ -15,7 +15,7 @@ pub(super) fn of_system(
     blocks: Blocks<'_>,
     records: &CallRecords,
     system: RecordedSystem,
-    about: &About,
+    about: &AlertTarget,
     service: &mut Service,
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
     let (mut recordings, now) = (records.recordings(), blocks.host.clocks.system());
@@ -44,7 +44,7 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
     let uplink = &mut records.recordings().uplink;
     dismiss(
         blocks,
-        &About::host(blocks.host.identity.host, ""),
+        &AlertTarget::host(blocks.host.identity.host, ""),
         AlertKind::AudioUplink,
         [&mut *uplink].into_iter(),
     );
@@ -53,7 +53,7 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
 
 fn dismiss<'a>(
     blocks: Blocks<'_>,
-    about: &About,
+    about: &AlertTarget,
     kind: AlertKind,
     streaks: impl Iterator<Item = &'a mut Streak>,
 ) {

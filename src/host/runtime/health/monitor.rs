@@ -22,7 +22,7 @@ use log_format::ids::{HostId, VpsId};
 use log_format::time::Timestamp;
 use node::Now;
 use projections::alerts::{
-    About, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
+    AlertTarget, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
 };
 use projections::decide::{
     Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Vps,
@@ -220,7 +220,7 @@ impl ServiceMonitor {
     }
 
     /// What a telephone system serves, without the failures that a person has dismissed.
-    fn summary(&self, blocks: Blocks<'_>, about: &About, addresses: &[IpAddr]) -> Summary {
+    fn summary(&self, blocks: Blocks<'_>, about: &AlertTarget, addresses: &[IpAddr]) -> Summary {
         let log = &blocks.views.mail.alerts;
         for kind in AlertKind::ALL.iter().filter(|_| log.has_dismissals()) {
             if let Some(part) = kind.part()
@@ -244,7 +244,7 @@ impl ServiceMonitor {
 
     fn look_at_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, look: &mut Look) {
         let HealthSample { vps, log_since, liveness, now } = sample;
-        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), About::server(vps));
+        let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), AlertTarget::server(vps));
         let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.vps == vps.id));
         let run = own.and_then(|own| own.run_millis).map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
@@ -440,7 +440,7 @@ impl ServiceMonitor {
             let addresses = addresses_in(network, &serving, &servers);
             let id =
                 if addresses == [network.addr()] { network.addr().to_string() } else { network.to_string() };
-            let about = About::named(SubjectKind::System, &id, &endpoint.name.visible());
+            let about = AlertTarget::named(SubjectKind::System, &id, &endpoint.name.visible());
             let summary =
                 if addresses.is_empty() { continue } else { self.summary(blocks, &about, &addresses) };
             if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {

@@ -12,7 +12,7 @@ use api_types::compute::{
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
-use projections::alerts::{About, AlertKind, PhoneFacts, is_thief};
+use projections::alerts::{AlertTarget, AlertKind, PhoneFacts, is_fraud_source};
 use projections::decide::{RecordedSystem, SYSTEM, Vps};
 use projections::read::{LocalFacts, PartitionView, ReadModels};
 use projections::times::DAY;
@@ -65,14 +65,14 @@ impl<'a> Blocks<'a> {
     /// What a system serves, in the form of the API and as facts for the alerts.
     pub(super) fn service(
         self,
-        about: &About,
+        about: &AlertTarget,
         system: &[IpAddr],
         state: ServiceState,
         summary: Summary,
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
         // No alert advises to unblock a thief.
-        let is_honest = |source: &SocketAddr| !is_thief(self.views, source.ip(), system, self.now);
+        let is_honest = |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
         let offices = if blocked == 0 {
             0
         } else {
@@ -105,14 +105,14 @@ impl<'a> Blocks<'a> {
 
     /// This host may have forgotten the office of an open alert, or never have known it. So the
     /// addresses that had standing in the log at that time count too.
-    fn passage(self, about: &About, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
+    fn passage(self, about: &AlertTarget, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
         let open = self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)).filter(|_| blocked == 0);
         let pairs = open.into_iter().flat_map(|open| {
             self.views.known_sources.pairs(self.now).filter(|pair| {
                 0 < pair.accounts
                     && system.contains(&pair.system)
                     && open.alert.since.since(pair.seen_at) < DAY
-                    && !is_thief(self.views, pair.source, system, self.now)
+                    && !is_fraud_source(self.views, pair.source, system, self.now)
             })
         });
         let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));

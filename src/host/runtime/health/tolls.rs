@@ -12,7 +12,7 @@ use log_format::event::{RuleMode, SubjectKind};
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
-use projections::alerts::{About, AlertKind};
+use projections::alerts::{AlertTarget, AlertKind};
 use projections::decide::{
     Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap,
 };
@@ -52,11 +52,11 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
                 baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
-            (policy, About::server(vps))
+            (policy, AlertTarget::server(vps))
         }
         RecordedSystem::Named(network) => {
             let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
-            let about = About::named(SubjectKind::System, &network.addr().to_string(), "");
+            let about = AlertTarget::named(SubjectKind::System, &network.addr().to_string(), "");
             (TollPolicy { is_judged, ..TollPolicy::default() }, about)
         }
     };

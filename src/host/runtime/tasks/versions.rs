@@ -28,7 +28,7 @@ impl BackgroundTask for VersionReporter {
         let is_due = {
             let views = self.host.views();
             views.hosts.get(host).is_some()
-                && views.circumstances.versions(host, views.applied()) != Some(&own)
+                && views.attack_context.versions(host, views.applied()) != Some(&own)
         };
         if !is_due {
             return TaskOutcome::ok(Next::OnLog);

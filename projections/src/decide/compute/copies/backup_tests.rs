@@ -7,7 +7,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::copies::TestTimes;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
@@ -115,7 +115,7 @@ impl Rules<'_> {
         let turn = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
         due.iter().min_by_key(|(at, _)| at).into_iter().chain(due.get(turn)).find_map(|(_, backup)| {
             let place =
-                self.place_for_copy_of(backup, Needs { nics: &[], ..Needs::of(&backup.profile) }).ok()?;
+                self.place_for_copy_of(backup, Requirements { nics: &[], ..Requirements::of(&backup.profile) }).ok()?;
             self.require_memory(place.host, backup.profile.memory_bytes, 0).ok()?;
             let is_free =
                 self.compute.has_time_for_restore_test(place.host, now) && !self.compute.is_nearly_full(&place);

@@ -107,7 +107,7 @@ impl Compute {
     }
 
     /// Whether a job of the defaults has to be made or removed, or has left points behind.
-    pub(super) fn has_chores_of_defaults(&self) -> bool {
+    pub(super) fn has_work_for_defaults(&self) -> bool {
         self.missing_job().is_some()
             || self.needless_job().is_some()
             || self.servers().any(|vps| !self.retired_points(vps).is_empty())
@@ -160,7 +160,7 @@ impl Rules<'_> {
         Ok((!stays).then(|| DefaultsFollowed { schedule: new.name.clone(), is_following: false }.into()))
     }
 
-    pub(super) fn do_chore_of_defaults(&self) -> Option<Vec<Event>> {
+    pub(super) fn advance_defaults(&self) -> Option<Vec<Event>> {
         let removed =
             |plan: &ScheduleState| vec![ScheduleRemoved { schedule: plan.schedule.name.clone() }.into()];
         (self.compute.missing_job().and_then(|name| self.define_job_of_cluster(name)))

@@ -51,13 +51,13 @@ impl Compute {
             || self.plans().any(is_due)
             || self.has_queued_moves()
             || !self.removals.is_empty()
-            || self.has_chores_of_kept(now)
+            || self.has_work_for_kept_data(now)
             || self.expired_snapshots(now).next().is_some()
             || self.untidy_dataset(now).is_some()
             || !self.backups_to_test(now).is_empty()
             || !self.routines.open.is_empty()
             || !self.stages_due().is_empty()
-            || self.has_chores_of_defaults()
+            || self.has_work_for_defaults()
             || self.has_overdue_target(now)
             || !self.servers_for_round(now).is_empty()
             || self.expired_backups(now).next().is_some()
@@ -169,7 +169,7 @@ impl Rules<'_> {
             self.compute.plans().find(is_ahead).map(|plan| self.reset_slots(&plan.schedule.name, None));
         reset
             .map(|reset| vec![reset])
-            .or_else(|| self.do_chore_of_defaults())
+            .or_else(|| self.advance_defaults())
             .or_else(|| self.claim_round())
             .or_else(|| {
                 self.compute.plans().find_map(|plan| {

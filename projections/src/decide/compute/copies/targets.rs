@@ -6,7 +6,7 @@ use log_format::event::{Destination, JobKind, PoolRef, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
@@ -133,7 +133,7 @@ impl Compute {
             let (host, is_other) = (place.host, Some(place.host) != present);
             let carried = loads.after_failover(vps, host);
             let unfit = (
-                self.usable_pool(host, Needs { store, ..Needs::of(&vps.profile) }).is_none(),
+                self.usable_pool(host, Requirements { store, ..Requirements::of(&vps.profile) }).is_none(),
                 !is_other && plan.failing.contains(&vps.id) && !has_points(host),
                 !self.has_room_beside(place, &vps.profile, carried.saturating_sub(vps.profile.memory_bytes)),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
@@ -141,7 +141,7 @@ impl Compute {
             let has_base = self.needs_only_changes(vps, host);
             let has_left_it = vps.former_place.as_ref().is_some_and(|former| former.host == host);
             let cost = (!(has_base && has_left_it && !self.is_draining(host)), !has_base, is_other);
-            (unfit, loads.misfits_of_copy(vps, host), cost, self.share_of(host, carried))
+            (unfit, loads.affinity_violations_of_copy(vps, host), cost, self.share_of(host, carried))
         };
         self.candidates(plan, vps).min_by_key(rank).map(|place| place.host)
     }

@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 use super::faults::OutageReason;
 use crate::decide::Refused;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, ScheduleState, Vps};
@@ -340,8 +340,8 @@ impl Compute {
     }
 
     pub(super) fn could_take_over(&self, vps: &Vps, at: Recovery<'_>) -> bool {
-        self.usable_pool(at.host, Needs { pool: Some(at.pool), ..Needs::of(&vps.profile) }).is_some()
-            && !self.is_deaf_to(vps, at.host)
+        self.usable_pool(at.host, Requirements { pool: Some(at.pool), ..Requirements::of(&vps.profile) }).is_some()
+            && !self.misses_claims_of(vps, at.host)
     }
 
     /// The place with the newest data at which a person could take a server over now. An outdated

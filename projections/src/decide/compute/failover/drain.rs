@@ -11,7 +11,7 @@ use crate::decide::Refused;
 use crate::decide::access::reach::allow;
 use crate::decide::compute::jobs::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::failover::Drain;
 use crate::decide::compute::state::job::Job;
@@ -91,12 +91,12 @@ impl Compute {
     /// recovery points, or else the one with the most free memory. After the drain it is the
     /// drained host.
     fn drain_target(&self, drained: HostId, vps: &Vps, loads: &Loads) -> Option<HostId> {
-        let needs = self.in_like_pool(vps, Needs::with_capacity(&vps.profile));
+        let needs = self.in_like_pool(vps, Requirements::with_capacity(&vps.profile));
         let is_wanted = |host: &HostId| (*host == drained) == (vps.place.host != drained);
         let has_points = |host| self.replicas(vps).any(|point| point.place.host == host);
         let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(vps.place.host));
         hosts.filter(|host| self.usable_pool(*host, needs).is_some()).min_by_key(|host| {
-            (loads.misfits(vps.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
+            (loads.affinity_violations(vps.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
         })
     }
 

@@ -210,7 +210,7 @@ impl Compute {
     }
 
     /// Whether a server's host is known not to hear the claims of a standby.
-    pub(super) fn is_deaf_to(&self, vps: &Vps, standby: HostId) -> bool {
+    pub(super) fn misses_claims_of(&self, vps: &Vps, standby: HostId) -> bool {
         self.fence_of(vps.id)
             .is_some_and(|own| self.hears(vps.place.host, standby, &own.network) == Some(false))
     }

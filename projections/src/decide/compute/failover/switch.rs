@@ -8,7 +8,7 @@ use crate::decide::Refused;
 use crate::decide::access::values::check_text;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Vps;
 use crate::decide::compute::state::job::Job;
 
@@ -23,7 +23,7 @@ impl<'a> Rules<'a> {
         })?;
         self.require_another_host(vps, to)?;
         self.require_active_host(vps.place.host)?;
-        let needs = self.compute.in_like_pool(vps, Needs::with_capacity(&vps.profile));
+        let needs = self.compute.in_like_pool(vps, Requirements::with_capacity(&vps.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let in_pools =
             self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
@@ -35,7 +35,7 @@ impl<'a> Rules<'a> {
             .filter(|_| needs.location.is_none())
             .map(|place| place.pool.as_str());
         let must_fit = if self.has_booked_room(vps, to) { None } else { needs.must_fit };
-        self.start_move(vps, self.place_on(to, Needs { pool, must_fit, ..needs })?)
+        self.start_move(vps, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
     }
 
     /// Whether a server's memory counts on a host already, for a move that the next one replaces.
@@ -62,7 +62,7 @@ impl<'a> Rules<'a> {
         let is_booked = to.host == vps.place.host || self.has_booked_room(vps, to.host);
         let must_fit = (!is_booked).then_some(&vps.profile);
         let to =
-            self.place_on(to.host, Needs { pool: Some(&to.pool), must_fit, ..Needs::of(&vps.profile) })?;
+            self.place_on(to.host, Requirements { pool: Some(&to.pool), must_fit, ..Requirements::of(&vps.profile) })?;
         self.require_free_image(vps, &to).and_then(|()| self.start_move(vps, to))
     }
 
@@ -92,10 +92,10 @@ impl<'a> Rules<'a> {
         let is_point_named = point.is_some();
         // A server in a shared pool goes back to a recovery point only if a person names that.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&vps.place) {
-            (self.compute.in_like_pool(vps, Needs::of(&vps.profile)), RecoveryPointId::default())
+            (self.compute.in_like_pool(vps, Requirements::of(&vps.profile)), RecoveryPointId::default())
         } else {
             let point = self.replica(vps, to, point)?;
-            (Needs { pool: Some(&point.place.pool), ..Needs::of(&vps.profile) }, point.id)
+            (Requirements { pool: Some(&point.place.pool), ..Requirements::of(&vps.profile) }, point.id)
         };
         let to = self.place_on(to, needs)?;
         // Ignore `--force` if the source host answers: it can stop the server itself, which is
@@ -195,7 +195,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn start_test_boot(&self, point: &RecoveryPoint) -> Decided {
-        let place = self.place_for_copy_of(point, Needs { nics: &[], ..Needs::of(&point.profile) })?;
+        let place = self.place_for_copy_of(point, Requirements { nics: &[], ..Requirements::of(&point.profile) })?;
         self.require_room_for_restore_test(point, &place)?;
         self.start(Some(self.compute.subject_of(point)), place, JobKind::RestoreTest { point: point.id })
     }

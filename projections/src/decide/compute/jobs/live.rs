@@ -127,7 +127,7 @@ impl Rules<'_> {
     }
 
     /// Handles a target whose QEMU, processor or pool does not fit the machine.
-    pub(super) fn after_misfit(&self, job: &Job, problem: &Problem) -> Vec<Event> {
+    pub(super) fn after_incompatible_target(&self, job: &Job, problem: &Problem) -> Vec<Event> {
         // A move that was asked to be live has no deadline.
         if job.deadline.is_some() {
             let with_wait =

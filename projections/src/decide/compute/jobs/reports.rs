@@ -13,7 +13,7 @@ use log_format::ids::{Epoch, HostId, VpsId};
 use crate::decide::compute::command::Report;
 use crate::decide::compute::copies::snapshots::failed_rollback;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::job::{Job, StepResult};
 
@@ -167,7 +167,7 @@ impl Rules<'_> {
                         self.after_failed_keeping(job, &problem)
                     }
                     false if step == Step::CheckHardware && !is_transient(problem.code) => {
-                        self.after_misfit(job, &problem)
+                        self.after_incompatible_target(job, &problem)
                     }
                     false if matches!(step, Step::RunCommand | Step::AwaitService) && !job.has_switched() => {
                         self.give_update_up(job, problem)
@@ -341,7 +341,7 @@ impl Rules<'_> {
         };
         if let (JobKind::Create { source, may_move: true, .. }, Some(profile)) = (&job.work, &job.profile)
             && let Some(to) =
-                self.place_anywhere(Needs { source: Some(source), ..Needs::with_capacity(profile) }, is_clean)
+                self.place_anywhere(Requirements { source: Some(source), ..Requirements::with_capacity(profile) }, is_clean)
             && !self.compute.is_shared(&to)
         {
             let volume =

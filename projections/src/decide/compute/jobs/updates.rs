@@ -155,14 +155,14 @@ fn needs_rollback(job: &Job, vps: &Vps) -> bool {
 }
 
 /// The failure of a turn: that of its update, and what has become of the server.
-fn failed(job: &Job, sequel: &str) -> BatchItemState {
+fn failed(job: &Job, follow_up: &str) -> BatchItemState {
     let own = job
         .end
         .as_ref()
         .and_then(|(_, end)| if let JobOutcome::Failed(own) = end { Some(own) } else { None });
     BatchItemState::Failed(match own.or(job.cause.as_ref()) {
-        Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {sequel}")),
-        None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {sequel}")),
+        Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {follow_up}")),
+        None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {follow_up}")),
     })
 }
 
@@ -176,7 +176,7 @@ fn failure_of(run: &CommandRun) -> Option<String> {
 }
 
 /// What follows for a turn whose update has ended.
-enum Sequel {
+enum UpdateFollowUp {
     End(BatchItemState),
     Rollback(Vec<Event>),
 }
@@ -291,9 +291,9 @@ impl Rules<'_> {
         let command = Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
         let rules = Rules { rights: Rights::all(), command: &command, ..*self };
         batch.running().find_map(|item| {
-            let (mut events, item) = match rules.sequel_of(batch, item)? {
-                Sequel::End(state) => (Vec::new(), BatchItem { state, ..*item }),
-                Sequel::Rollback(events) => (events, BatchItem { job: Some(self.new_job_id()), ..item.clone() }),
+            let (mut events, item) = match rules.follow_up_of(batch, item)? {
+                UpdateFollowUp::End(state) => (Vec::new(), BatchItem { state, ..*item }),
+                UpdateFollowUp::Rollback(events) => (events, BatchItem { job: Some(self.new_job_id()), ..item.clone() }),
             };
             events.push(BatchAdvanced { batch: id, items: vec![item], by: by.clone() }.into());
             Some(events)
@@ -301,27 +301,27 @@ impl Rules<'_> {
     }
 
     /// `None` while the turn has to wait.
-    fn sequel_of(&self, batch: &Batch, item: &BatchItem) -> Option<Sequel> {
+    fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
         let Some((job, vps)) = self.compute.update_in(batch, item.vps).zip(self.compute.vps(item.vps)) else {
-            return Some(Sequel::End(BatchItemState::Cancelled));
+            return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
         let (name, state) = (&vps.profile.name, end_of(job)?);
         if let Some(rollback) = item.job.filter(|id| *id != job.id).and_then(|id| self.compute.job(id)) {
-            return self.end_of_rollback(rollback, vps).map(|sequel| Sequel::End(failed(job, &sequel)));
+            return self.end_of_rollback(rollback, vps).map(|follow_up| UpdateFollowUp::End(failed(job, &follow_up)));
         }
         let is_needed = needs_rollback(job, vps);
         #[cfg(bug = "failed_update_stays")]
         let is_needed = is_needed && !log_format::planted::is_on("failed_update_stays");
         if !is_needed {
-            return Some(Sequel::End(state));
+            return Some(UpdateFollowUp::End(state));
         }
         // A takeover may be on its way, or the host may come back.
         self.refuse_if_busy(vps, |job| job.run().is_none()).ok()?;
         self.require_active_host(vps.place.host).ok()?;
-        let sequel = match self.compute.snapshot_before(job) {
+        let follow_up = match self.compute.snapshot_before(job) {
             Some(point) if point.place == vps.place || self.compute.is_shared(&vps.place) => {
                 match self.roll_back(point.id) {
-                    Ok(events) => return Some(Sequel::Rollback(events)),
+                    Ok(events) => return Some(UpdateFollowUp::Rollback(events)),
                     Err(why) => format!("{name} could not be rolled back: {why}"),
                 }
             }
@@ -330,7 +330,7 @@ impl Rules<'_> {
             }
             Some(_) | None => format!("{name} could not be rolled back, since its snapshot is gone"),
         };
-        Some(Sequel::End(failed(job, &sequel)))
+        Some(UpdateFollowUp::End(failed(job, &follow_up)))
     }
 
     /// What has become of a server that was to be rolled back; `None` while that lasts.

@@ -9,7 +9,7 @@ use crate::decide::compute::state::{Compute, Vps, VpsState};
 
 /// How an address follows its server to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Follows {
+pub enum AddressFailover {
     /// The hosts share a switch, which hears the server's announcement.
     Switch,
     /// The hosts' bridges are joined by VXLAN.
@@ -22,7 +22,7 @@ pub enum Follows {
     No,
 }
 
-impl Follows {
+impl AddressFailover {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -124,16 +124,16 @@ impl MoveWarning {
 
 impl Compute {
     /// How the addresses of a network follow their servers.
-    pub fn follows(&self, network: &VpsNetwork) -> Follows {
+    pub fn follows(&self, network: &VpsNetwork) -> AddressFailover {
         let routing = self.routing_of(network);
         let announces = |host| !self.is_removed(host) && !self.lacks_route(host, network);
         match routing.spans {
-            _ if routing.on_move.is_some() => Follows::Hook,
-            _ if routing.is_routed && self.engine_hosts().any(announces) => Follows::Bgp,
-            true if routing.is_routed => Follows::No,
-            true if self.has_tunnel(network) => Follows::Tunnel,
-            true => Follows::Switch,
-            false => Follows::No,
+            _ if routing.on_move.is_some() => AddressFailover::Hook,
+            _ if routing.is_routed && self.engine_hosts().any(announces) => AddressFailover::Bgp,
+            true if routing.is_routed => AddressFailover::No,
+            true if self.has_tunnel(network) => AddressFailover::Tunnel,
+            true => AddressFailover::Switch,
+            false => AddressFailover::No,
         }
     }
 
@@ -173,20 +173,20 @@ impl Compute {
     ) -> Option<&VpsNetwork> {
         self.faults_of(host).next()?;
         self.networks_reaching(cards)
-            .find(|network| self.lacks_route(host, network) && self.follows(network) != Follows::No)
+            .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
     }
 
     /// What a start on another host would mean, for each network that has something to say.
     pub fn move_warnings(&self, vps: &Vps) -> Vec<(MoveWarning, &VpsNetwork)> {
         let (host, forwards) = (vps.place.host, self.forwards_of(vps.id));
         let warning = |network: &VpsNetwork| match self.follows(network) {
-            Follows::No if self.neighbours(vps, network).next().is_some() => Some(MoveWarning::PartsServers),
-            Follows::No => Some(MoveWarning::AddressStays),
-            Follows::Tunnel if self.beyond_tunnels(host).next().is_some() => Some(MoveWarning::TunnelDown),
-            Follows::Tunnel => {
+            AddressFailover::No if self.neighbours(vps, network).next().is_some() => Some(MoveWarning::PartsServers),
+            AddressFailover::No => Some(MoveWarning::AddressStays),
+            AddressFailover::Tunnel if self.beyond_tunnels(host).next().is_some() => Some(MoveWarning::TunnelDown),
+            AddressFailover::Tunnel => {
                 (self.services_of(network).has_nat && forwards.is_none()).then_some(MoveWarning::NatChanges)
             }
-            Follows::Switch | Follows::Bgp | Follows::Hook => None,
+            AddressFailover::Switch | AddressFailover::Bgp | AddressFailover::Hook => None,
         };
         let outside =
             forwards.filter(|own| own.host.is_none()).and_then(|own| self.network_with(own.outside.address));
@@ -210,7 +210,7 @@ impl Compute {
             return true;
         }
         let has_fixed_route =
-            |network: &VpsNetwork| self.routing_of(network).is_routed && self.follows(network) == Follows::No;
+            |network: &VpsNetwork| self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No;
         let is_forwarded_for_good = |forwards: &Forwards| match forwards.host {
             Some(host) => host == vps.place.host,
             None => self.network_with(forwards.outside.address).is_some_and(has_fixed_route),
@@ -263,9 +263,9 @@ impl Compute {
         vps.profile.addresses().map(|own| own.address).chain(outside).find_map(|address| {
             let why =
                 match (self.follows(self.network_with(address)?), &self.routes.holders.get(&address)?.hook) {
-                    (Follows::Hook, None) => Dependence::HookPending,
-                    (Follows::Hook, Some(Err(_))) => Dependence::HookFailed,
-                    (Follows::No, _) => Dependence::RouteStays,
+                    (AddressFailover::Hook, None) => Dependence::HookPending,
+                    (AddressFailover::Hook, Some(Err(_))) => Dependence::HookFailed,
+                    (AddressFailover::No, _) => Dependence::RouteStays,
                     _ => return None,
                 };
             Some((address, why))
@@ -275,9 +275,9 @@ impl Compute {
     fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {
         let (holder, network) = (self.routes.holders.get(&address)?, self.network_with(address)?);
         match (self.follows(network), &holder.hook) {
-            (Follows::Hook, None) => Some(Unreachable::HookPending),
-            (Follows::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),
-            (Follows::Bgp, _) => self.lacks_route(holder.host, network).then_some(Unreachable::NotAnnounced),
+            (AddressFailover::Hook, None) => Some(Unreachable::HookPending),
+            (AddressFailover::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),
+            (AddressFailover::Bgp, _) => self.lacks_route(holder.host, network).then_some(Unreachable::NotAnnounced),
             _ => None,
         }
     }

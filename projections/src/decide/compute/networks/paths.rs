@@ -3,7 +3,7 @@
 use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, VpsNetwork};
 use log_format::ids::HostId;
 
-use super::following::Follows;
+use super::following::AddressFailover;
 use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -47,7 +47,7 @@ impl PathTrouble {
 impl Compute {
     /// Whether the hosts probe a network: it is a switch that they share, and not one of their own.
     pub fn is_probed(&self, network: &VpsNetwork) -> bool {
-        self.is_own(network) == Some(false) && self.follows(network) == Follows::Switch
+        self.is_own(network) == Some(false) && self.follows(network) == AddressFailover::Switch
     }
 
     /// Whether another host could take a server over from this one on a network.

@@ -11,7 +11,7 @@ use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
 use super::lifecycle::MAX_SERVERS;
-use super::placement::Needs;
+use super::placement::Requirements;
 use super::reachability::Origin;
 use crate::decide::compute::command::{NewRestore, NicRequest};
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -45,7 +45,7 @@ impl Compute {
     }
 
     /// Whether kept data may have to be erased, or a customer is on his way back.
-    pub(in crate::decide::compute) fn has_chores_of_kept(&self, now: Timestamp) -> bool {
+    pub(in crate::decide::compute) fn has_work_for_kept_data(&self, now: Timestamp) -> bool {
         let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
         self.kept.servers.values().any(is_due)
             || self.kept_customers().any(|own| own.stage != CustomerStage::Removed || own.until <= now)
@@ -192,7 +192,7 @@ impl<'a> Rules<'a> {
             None => old,
         };
         self.compute.set_apart(&mut profile, id, false);
-        let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, Some(id));

@@ -7,7 +7,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ImageId};
 
-use super::placement::Needs;
+use super::placement::Requirements;
 use crate::decide::compute::command::NewImage;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -101,11 +101,11 @@ impl<'a> Rules<'a> {
         };
         let place = self.place_on(
             host,
-            Needs {
+            Requirements {
                 pool: pool.as_deref(),
                 engine: engine_for(&source),
                 may_emulate: true,
-                ..Needs::CONTAINER
+                ..Requirements::CONTAINER
             },
         )?;
         self.start(None, place, JobKind::AddImage { name, source, offer: self.checked_offer(offer)? })

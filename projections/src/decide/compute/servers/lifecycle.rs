@@ -7,7 +7,7 @@ use log_format::event::{
 };
 use log_format::ids::{RecoveryPointId, VpsId};
 
-use super::placement::Needs;
+use super::placement::Requirements;
 use crate::decide::compute::command::{NewClone, NewRestore, NewVps, NicRequest, SealedSetup, VpsChange};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -66,7 +66,7 @@ impl<'a> Rules<'a> {
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         self.check_allowed_addresses(None, &profile)?;
         let needs =
-            Needs { pool: new.pool.as_deref(), source: Some(&new.source), ..Needs::with_capacity(&profile) };
+            Requirements { pool: new.pool.as_deref(), source: Some(&new.source), ..Requirements::with_capacity(&profile) };
         // An image file exists on one host only, so only a server from a template may go to
         // another.
         let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
@@ -126,7 +126,7 @@ impl<'a> Rules<'a> {
 
         self.place_on(
             original.place.host,
-            Needs { pool: Some(&original.place.pool), ..Needs::with_capacity(&profile) },
+            Requirements { pool: Some(&original.place.pool), ..Requirements::with_capacity(&profile) },
         )?;
         let clone = Vps { id: self.new_id(), profile: profile.clone(), ..original.clone() };
         let mut events = self.add_server(
@@ -191,7 +191,7 @@ impl<'a> Rules<'a> {
         self.compute.keep_latest_ports(&mut profile, point);
         self.compute.spare_unseen_original(&mut profile, point.vps);
         self.compute.set_apart(&mut profile, point.vps, with_trunks);
-        let place = self.place_for_copy_of(point, Needs::with_capacity(&profile))?;
+        let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         if profile.partition != point.profile.partition {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
@@ -213,9 +213,9 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn place_for_copy_of(
         &self,
         point: &RecoveryPoint,
-        needs: Needs<'_>,
+        needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
-        let own = self.place_on(point.place.host, Needs { pool: Some(&point.place.pool), ..needs });
+        let own = self.place_on(point.place.host, Requirements { pool: Some(&point.place.pool), ..needs });
         match self.compute.repository_of(point) {
             Some(_) => own.or_else(|_| self.place_near(point.place.host, needs)),
             None => own,
@@ -302,8 +302,8 @@ impl<'a> Rules<'a> {
         let imposed = self.limits_imposed_event((id, &before.partition), &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.settle_tolls(vps, &mut after)?;
-        if Needs::of(&after).cpu_model != Needs::of(&before).cpu_model {
-            self.require_cpu_model(vps.place.host, Needs::of(&after).cpu_model)?;
+        if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {
+            self.require_cpu_model(vps.place.host, Requirements::of(&after).cpu_model)?;
         }
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
             return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));

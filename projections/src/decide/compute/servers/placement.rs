@@ -15,7 +15,7 @@ use crate::decide::compute::state::Compute;
 
 /// What a virtual server needs of a host.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::decide::compute) struct Needs<'a> {
+pub(in crate::decide::compute) struct Requirements<'a> {
     pub(in crate::decide::compute) engine: EngineKind,
     pub(in crate::decide::compute) may_emulate: bool,
     pub(in crate::decide::compute) cpu_model: CpuModel,
@@ -32,7 +32,7 @@ pub(in crate::decide::compute) struct Needs<'a> {
     pub(in crate::decide::compute) must_fit: Option<&'a VpsSpec>,
 }
 
-impl<'a> Needs<'a> {
+impl<'a> Requirements<'a> {
     /// What any container needs, whatever its source and its networks.
     pub(super) const CONTAINER: Self = Self {
         engine: EngineKind::Lxc,
@@ -105,12 +105,12 @@ impl Compute {
 
     /// Whether a host answers, and has no KVM for this machine or lacks its processor model.
     pub(crate) fn lacks_processor_for(&self, host: HostId, vps: &VpsSpec) -> bool {
-        self.capabilities_of(host).is_ok_and(|capabilities| !Needs::of(vps).suits_processor(capabilities))
+        self.capabilities_of(host).is_ok_and(|capabilities| !Requirements::of(vps).suits_processor(capabilities))
     }
 
     /// What a host lacks to run a container.
     pub fn missing_for_containers(&self, host: HostId) -> Option<MissingPrerequisite> {
-        self.pool_for(host, Needs::CONTAINER).err()
+        self.pool_for(host, Requirements::CONTAINER).err()
     }
 
     /// A host's pool for snapshots of this kind of store.
@@ -125,7 +125,7 @@ impl Compute {
     }
 
     /// The pool in which a host that answers could run a server now.
-    pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Needs<'_>) -> Option<PoolRef> {
+    pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Requirements<'_>) -> Option<PoolRef> {
         let can_run = needs.suits_processor(self.capabilities_of(host).ok()?);
         let addresses = needs.nics.iter().flat_map(|card| &card.addresses);
         let mut networks = addresses.filter_map(|own| self.network(&own.network));
@@ -146,7 +146,7 @@ impl Compute {
             .any(|network| self.servers_on(network).map(|vps| vps.place.host == host).max() == Some(false))
     }
 
-    fn pool_for(&self, host: HostId, needs: Needs<'_>) -> Result<&Pool, MissingPrerequisite> {
+    fn pool_for(&self, host: HostId, needs: Requirements<'_>) -> Result<&Pool, MissingPrerequisite> {
         let capabilities = self.capabilities_of(host)?;
         let engine = capabilities.engines.iter().find(|(engine, _)| *engine == needs.engine);
         if let Some(missing) = engine.and_then(|(_, missing)| missing.clone()) {
@@ -235,7 +235,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn place_on(
         &self,
         host: HostId,
-        needs: Needs<'_>,
+        needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
         let capabilities = self.capabilities_of_active_host(host)?;
         if needs.must_fit.is_some() && self.compute.is_draining(host) {
@@ -299,7 +299,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn place_near(
         &self,
         host: HostId,
-        needs: Needs<'_>,
+        needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
         let memory = needs.must_fit.map_or(0, |spec| i128::from(spec.memory_bytes));
         let has_spare = |place: &PoolRef| {
@@ -317,7 +317,7 @@ impl Rules<'_> {
     /// server has, then by the fewest servers.
     pub(in crate::decide::compute) fn place_anywhere(
         &self,
-        needs: Needs<'_>,
+        needs: Requirements<'_>,
         suits: impl Fn(HostId) -> bool,
     ) -> Option<PoolRef> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));

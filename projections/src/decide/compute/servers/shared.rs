@@ -3,7 +3,7 @@
 use log_format::event::{FailoverMode, JobKind, Leftover, LeftoverKind, RecoveryPoint, PoolRef, Step, StoreKind};
 use log_format::ids::{HostId, VpsId};
 
-use super::placement::Needs;
+use super::placement::Requirements;
 use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::job::Job;
@@ -72,9 +72,9 @@ impl Compute {
     }
 
     /// These needs, for a pool like the server's present one.
-    pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, vps: &Vps, needs: Needs<'a>) -> Needs<'a> {
+    pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, vps: &Vps, needs: Requirements<'a>) -> Requirements<'a> {
         let store = self.pool(&vps.place).map(|pool| pool.kind);
-        Needs { store, location: self.shared_location(&vps.place), ..needs }
+        Requirements { store, location: self.shared_location(&vps.place), ..needs }
     }
 
     /// The other hosts that have a server's shared pool, also if they are away.

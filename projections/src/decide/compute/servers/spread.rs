@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use log_format::event::{JobKind, PoolRef, SnapshotPurpose, VpsSpec};
 use log_format::ids::{HostId, VpsId};
 
-use super::placement::Needs;
+use super::placement::Requirements;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Vps};
 
@@ -106,7 +106,7 @@ impl Loads {
 
     /// How many servers are on a host although they are to stay apart from this one, and how many
     /// are elsewhere although they are to stay with it.
-    pub(in crate::decide::compute) fn misfits(&self, id: VpsId, host: HostId) -> (usize, usize) {
+    pub(in crate::decide::compute) fn affinity_violations(&self, id: VpsId, host: HostId) -> (usize, usize) {
         let hosts = |pairs| paired_with(pairs, id).filter_map(|other| self.hosts.get(&other));
         (
             hosts(&self.apart).filter(|own| **own == host).count(),
@@ -115,11 +115,11 @@ impl Loads {
     }
 
     /// The same after a failover to a host. Of servers that stay together, the first one chooses.
-    pub(in crate::decide::compute) fn misfits_of_copy(&self, vps: &Vps, host: HostId) -> (usize, usize) {
+    pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, vps: &Vps, host: HostId) -> (usize, usize) {
         let before = paired_with(&self.together, vps.id).filter(|other| *other < vps.id);
         let beside = before.filter(|other| self.hosts.get(other) == Some(&vps.place.host));
         let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|own| *own != host));
-        (self.misfits(vps.id, host).0, elsewhere.count())
+        (self.affinity_violations(vps.id, host).0, elsewhere.count())
     }
 
     fn shift(&mut self, vps: &Vps, to: HostId) {
@@ -140,7 +140,7 @@ impl Compute {
     /// The servers that are not apart from others, or together with them, as their settings ask.
     pub fn misplaced(&self) -> Vec<&Vps> {
         let loads = Loads::as_asked(self);
-        self.servers().filter(|vps| loads.misfits(vps.id, vps.place.host) != (0, 0)).collect()
+        self.servers().filter(|vps| loads.affinity_violations(vps.id, vps.place.host) != (0, 0)).collect()
     }
 
     /// The moves that put servers where their settings ask, and then even out the hosts' memory.
@@ -155,7 +155,7 @@ impl Compute {
                 && !self.networks_of(&vps.profile).any(|network| self.ends_at_each_host(network))
         };
         let places = |vps: &Vps| {
-            let needs = self.in_like_pool(vps, Needs::of(&vps.profile));
+            let needs = self.in_like_pool(vps, Requirements::of(&vps.profile));
             let others =
                 self.engine_hosts().filter(|host| *host != vps.place.host && !self.is_draining(*host));
             Vec::from_iter(
@@ -194,7 +194,7 @@ impl Compute {
         loads: &Loads,
     ) -> Option<((usize, usize), u128, bool)> {
         let (from, to) = (vps.place.host, place.host);
-        let (before, after) = (loads.misfits(vps.id, from), loads.misfits(vps.id, to));
+        let (before, after) = (loads.affinity_violations(vps.id, from), loads.affinity_violations(vps.id, to));
         let mended = (before.0.checked_sub(after.0)?, before.1.checked_sub(after.1)?);
         let shares = [(from, loads.booked(from)), (to, loads.booked(to) + vps.profile.memory_bytes)];
         let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
@@ -208,7 +208,7 @@ impl Compute {
 impl Rules<'_> {
     /// Chooses the host of a new server: first as its settings ask, then by room in the pool, and
     /// then the one whose memory is least full with it.
-    pub(super) fn place_for_spread(&self, needs: Needs<'_>) -> Option<PoolRef> {
+    pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let (mut loads, id) = (Loads::of(self.compute), self.new_id());
         needs.must_fit.inspect(|spec| loads.relate(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
@@ -218,7 +218,7 @@ impl Rules<'_> {
             (
                 self.compute.is_away(host),
                 self.compute.is_apart(needs.nics, host),
-                loads.misfits(id, host),
+                loads.affinity_violations(id, host),
                 self.compute.is_nearly_full(place),
                 share,
             )

@@ -18,7 +18,7 @@ use crate::decide::Refused;
 use crate::decide::compute::jobs::moves::vps_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::job::Job;
 use crate::decide::compute::state::{Compute, Vps};
 
@@ -167,8 +167,8 @@ impl Rules<'_> {
         }
         let store = self.compute.store_of(vps);
         let (with_room, any) = (
-            Needs { store, ..Needs::with_capacity(&vps.profile) },
-            Needs { store, ..Needs::of(&vps.profile) },
+            Requirements { store, ..Requirements::with_capacity(&vps.profile) },
+            Requirements { store, ..Requirements::of(&vps.profile) },
         );
         if let Some(to) = to {
             return self.place_on(to, with_room);

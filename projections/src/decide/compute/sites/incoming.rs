@@ -13,7 +13,7 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::options::check_option;
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::reachability::Origin;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::{
@@ -181,7 +181,7 @@ impl Rules<'_> {
             self.compute.spare_unseen_original(&mut spec, original);
         }
         self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
-        let needs = Needs { pool: pool.as_deref(), ..Needs::with_capacity(&spec) };
+        let needs = Requirements { pool: pool.as_deref(), ..Requirements::with_capacity(&spec) };
         let place = match (host, &pool) {
             (None, None) => self.place_near(self.command.origin.host, needs),
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
@@ -237,7 +237,7 @@ impl Rules<'_> {
         let is_on = new.is_on;
         let (given, mut profile) = (new.spec.clone(), self.spec_of(new, Some(id))?);
         self.compute.set_apart(&mut profile, id, false);
-        self.place_on(place.host, Needs { pool: Some(&place.pool), ..Needs::of(&profile) })?;
+        self.place_on(place.host, Requirements { pool: Some(&place.pool), ..Requirements::of(&profile) })?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);

@@ -14,7 +14,7 @@ use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::servers::placement::Needs;
+use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::reachability::Origin;
 use crate::decide::compute::state::{Compute, Vps, VpsState};
 use crate::decide::compute::values::LONGEST_NAME;
@@ -148,7 +148,7 @@ impl<'a> Rules<'a> {
             self.compute.set_apart(&mut profile, id, false);
         }
         let place =
-            self.place_on(from.place.host, Needs { pool: Some(&from.place.pool), ..Needs::of(&profile) })?;
+            self.place_on(from.place.host, Requirements { pool: Some(&from.place.pool), ..Requirements::of(&profile) })?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         let subject = Subject { id, name: profile.name.clone(), partition: profile.partition.clone() };

@@ -20,7 +20,8 @@ pub(in crate::decide::compute) const BACKUPS_IN: &str = "backups_";
 
 /// What the defaults and a server's own settings make of it. The jobs may not exist yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Safety {
+#[serde(rename = "Safety")]
+pub struct EffectiveDefaults {
     /// The job that copies it to another host, and the minutes between two copies.
     pub copies: Option<(String, u16)>,
     /// Who takes it over, unless its own setting says otherwise.
@@ -29,7 +30,7 @@ pub struct Safety {
     pub backups: Option<String>,
 }
 
-impl Safety {
+impl EffectiveDefaults {
     pub(in crate::decide::compute) fn copy_job(&self) -> Option<&String> {
         self.copies.as_ref().map(|(job, _)| job)
     }
@@ -151,7 +152,7 @@ impl Compute {
 
     /// What these defaults would make of a server. Its own settings come before them. A person's
     /// job takes nothing away, and can make the failover automatic.
-    pub fn safety_under(&self, defaults: &Defaults, vps: &Vps) -> Safety {
+    pub fn safety_under(&self, defaults: &Defaults, vps: &Vps) -> EffectiveDefaults {
         let selecting = self.plans().filter(|plan| vps.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
         let customers = |is_replication: bool| {
@@ -176,7 +177,7 @@ impl Compute {
             (_, BackupTarget::Default) => customers(false),
             (_, BackupTarget::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
         };
-        let safety = Safety {
+        let safety = EffectiveDefaults {
             copies: minutes
                 .map(|minutes| (customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()), minutes)),
             failover: if is_raised { FailoverMode::Automatic } else { defaults.failover },
@@ -187,7 +188,7 @@ impl Compute {
 
     /// What is left of a server's safety in the older part of a log, where a person's jobs replace
     /// the defaults.
-    fn displaced_by(&self, jobs: &[&ScheduleState], vps: &Vps, mut safety: Safety) -> Safety {
+    fn displaced_by(&self, jobs: &[&ScheduleState], vps: &Vps, mut safety: EffectiveDefaults) -> EffectiveDefaults {
         let to_hosts = || jobs.iter().filter(|plan| plan.schedule.destination.is_host());
         // A job does not copy a server that was made on its target.
         let leaves_out = |plan: &&ScheduleState| {
@@ -203,6 +204,6 @@ impl Compute {
         }
         let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
         let mode = modes.into_iter().find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
-        Safety { failover: mode.unwrap_or(safety.failover), ..safety }
+        EffectiveDefaults { failover: mode.unwrap_or(safety.failover), ..safety }
     }
 }

@@ -11,7 +11,7 @@ use log_format::ids::{CommandId, Epoch, Level, VpsId};
 use log_format::time::Timestamp;
 
 use super::copies::History;
-use super::defaults::Safety;
+use super::defaults::EffectiveDefaults;
 use super::derived::Derived;
 use super::job::StepResult;
 use super::{Compute, EngineHost, ScheduleState, Vps};
@@ -469,7 +469,7 @@ impl Compute {
             was_stopped_at_site: false,
             failovers: Vec::new(),
             former_addresses: Vec::new(),
-            safety: Safety::default(),
+            safety: EffectiveDefaults::default(),
             schedules: Vec::new(),
             lost: Default::default(),
         };

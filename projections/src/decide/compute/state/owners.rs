@@ -30,7 +30,8 @@ enum Tenant {
 
 /// One owner's time with a server.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Tenure {
+#[serde(rename = "Tenure")]
+struct OwnershipPeriod {
     tenant: Tenant,
     /// What the hosts call the folder of these calls. It stays when the owner's name changes.
     folder: String,
@@ -60,7 +61,8 @@ pub(super) struct CustomerIdentity {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Ownership {
     /// A server without an entry has had one owner, whose name its folder of calls has.
-    tenures: BTreeMap<VpsId, Vec<Tenure>>,
+    #[serde(rename = "tenures")]
+    periods: BTreeMap<VpsId, Vec<OwnershipPeriod>>,
     /// By the present name.
     former_names: BTreeMap<String, Vec<FormerName>>,
 }
@@ -86,8 +88,8 @@ impl Compute {
 
     /// The calls that have stayed with the former owners of servers.
     pub fn former_calls(&self) -> impl Iterator<Item = FormerCalls<'_>> {
-        self.kept.owners.tenures.iter().flat_map(|(vps, tenures)| {
-            tenures.iter().filter_map(|tenure| match (&tenure.tenant, &tenure.ended) {
+        self.kept.owners.periods.iter().flat_map(|(vps, periods)| {
+            periods.iter().filter_map(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Partition(partition), Some((_, name))) => {
                     Some(FormerCalls { vps: *vps, name, partition })
                 }
@@ -98,26 +100,26 @@ impl Compute {
 
     /// Whether a server was ever deleted or given away, so that any host may have calls of it.
     pub fn has_changed_hands(&self, vps: VpsId) -> bool {
-        self.kept.owners.tenures.contains_key(&vps)
+        self.kept.owners.periods.contains_key(&vps)
     }
 
     /// What the hosts call the folder with a partition's calls of a server; `None`: it has none.
     pub fn call_folder(&self, vps: VpsId, partition: &str) -> Option<&str> {
-        let Some(tenures) = self.kept.owners.tenures.get(&vps) else {
+        let Some(periods) = self.kept.owners.periods.get(&vps) else {
             let owner = self.vps(vps)?.profile.partition.as_str();
             return (owner == partition).then_some(owner);
         };
         let is_his =
-            |tenure: &&Tenure| matches!(&tenure.tenant, Tenant::Partition(name) if name == partition);
-        tenures.iter().find(is_his).map(|tenure| tenure.folder.as_str())
+            |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Partition(name) if name == partition);
+        periods.iter().find(is_his).map(|period| period.folder.as_str())
     }
 
     /// How long the calls in a folder are kept; `None`: nobody can get them any more.
     pub fn retention_in_folder(&self, vps: VpsId, folder: &str) -> Option<CallRetention> {
-        let Some(tenures) = self.kept.owners.tenures.get(&vps) else {
+        let Some(periods) = self.kept.owners.periods.get(&vps) else {
             return self.call_folder(vps, folder).map(|partition| self.call_retention(Some(partition)));
         };
-        match &tenures.iter().find(|tenure| tenure.folder == folder)?.tenant {
+        match &periods.iter().find(|period| period.folder == folder)?.tenant {
             Tenant::Partition(partition) => Some(self.call_retention(Some(partition))),
             Tenant::Removed(removed_at) => {
                 let customer = self.kept_customers().find(|customer| customer.removed_at == *removed_at)?;
@@ -158,7 +160,7 @@ impl Compute {
                 self.pass_calls_on(changed.vps, &changed.before.name, &changed.after.partition, at);
             }
             ComputeEvent::VpsRemoved(_) | ComputeEvent::VpsPurged(_) | ComputeEvent::PartitionPurged(_) => {
-                self.forget_spent_tenures(at);
+                self.forget_old_periods(at);
             }
             ComputeEvent::PartitionKept(kept) => {
                 let reason = accounts.suspension(&kept.partition).map(|suspension| suspension.reason.clone());
@@ -175,45 +177,45 @@ impl Compute {
 
     fn note_first_owner(&mut self, vps: VpsId, partition: &str) {
         let tenant = Tenant::Partition(partition.to_owned());
-        let first = Tenure { tenant, folder: partition.to_owned(), ended: None };
-        self.kept.owners.tenures.entry(vps).or_insert_with(|| vec![first]);
+        let first = OwnershipPeriod { tenant, folder: partition.to_owned(), ended: None };
+        self.kept.owners.periods.entry(vps).or_insert_with(|| vec![first]);
     }
 
     /// An owner who has had the server before goes on with his folder. A new folder has the time in
     /// its name, since a host that was away may still have that of an earlier customer of this name.
     fn pass_calls_on(&mut self, vps: VpsId, name: &str, partition: &str, at: Timestamp) {
         let tenant = Tenant::Partition(partition.to_owned());
-        let tenures = self.kept.owners.tenures.entry(vps).or_default();
-        let earlier = tenures.extract_if(.., |tenure| tenure.tenant == tenant).next();
-        let folder = earlier.map_or_else(|| format!("{partition}~{}", at.nanos()), |tenure| tenure.folder);
-        for tenure in tenures.iter_mut() {
-            tenure.ended.get_or_insert_with(|| (at, name.to_owned()));
+        let periods = self.kept.owners.periods.entry(vps).or_default();
+        let earlier = periods.extract_if(.., |period| period.tenant == tenant).next();
+        let folder = earlier.map_or_else(|| format!("{partition}~{}", at.nanos()), |period| period.folder);
+        for period in periods.iter_mut() {
+            period.ended.get_or_insert_with(|| (at, name.to_owned()));
         }
-        tenures.push(Tenure { tenant, folder, ended: None });
-        tenures.drain(..tenures.len().saturating_sub(MAX_REMEMBERED));
+        periods.push(OwnershipPeriod { tenant, folder, ended: None });
+        periods.drain(..periods.len().saturating_sub(MAX_REMEMBERED));
     }
 
-    fn forget_spent_tenures(&mut self, now: Timestamp) {
-        let mut all = std::mem::take(&mut self.kept.owners.tenures);
+    fn forget_old_periods(&mut self, now: Timestamp) {
+        let mut all = std::mem::take(&mut self.kept.owners.periods);
         let can_return = |removed_at: Timestamp| {
             self.kept_customers()
                 .any(|kept| kept.removed_at == removed_at && kept.stage == CustomerStage::Removed)
         };
-        all.retain(|vps, tenures| {
+        all.retain(|vps, periods| {
             let has_server = self.servers.contains_key(vps) || self.kept.servers.contains_key(vps);
-            tenures.retain(|tenure| match (&tenure.tenant, &tenure.ended) {
+            periods.retain(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Removed(removed_at), _) => can_return(*removed_at),
                 (Tenant::Partition(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,
                 (Tenant::Partition(_), None) => has_server,
             });
-            !tenures.is_empty()
+            !periods.is_empty()
         });
-        self.kept.owners.tenures = all;
+        self.kept.owners.periods = all;
     }
 
     fn change_tenant(&mut self, from: &Tenant, to: &Tenant) {
-        let all = self.kept.owners.tenures.values_mut().flatten();
-        all.filter(|tenure| tenure.tenant == *from).for_each(|tenure| tenure.tenant = to.clone());
+        let all = self.kept.owners.periods.values_mut().flatten();
+        all.filter(|period| period.tenant == *from).for_each(|period| period.tenant = to.clone());
     }
 
     /// Takes a partition's records from its name, so that no later customer of that name gets them.
@@ -234,9 +236,9 @@ impl Compute {
             let removed = Tenant::Removed(customer.removed_at);
             self.change_tenant(&present, &removed);
         } else {
-            self.kept.owners.tenures.retain(|_, tenures| {
-                tenures.retain(|tenure| tenure.tenant != present);
-                !tenures.is_empty()
+            self.kept.owners.periods.retain(|_, periods| {
+                periods.retain(|period| period.tenant != present);
+                !periods.is_empty()
             });
         }
     }

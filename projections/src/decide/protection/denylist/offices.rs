@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::{BlockReason, DenylistEvent, PhonesSpared, Sanction, Scope};
 use log_format::time::Timestamp;
 
-use super::{Due, Offence, dynamic_block};
+use super::{DueBlock, Offence, dynamic_block};
 use crate::block_table::{SITE_PREFIX, network_of};
 use crate::decide::Model;
 use crate::decide::protection::escalation;
@@ -57,8 +57,8 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
     let BlockReason::Attack { victim, .. } = offence.reason else { return None };
     let (source, scope) = (offence.source, offence.scope);
     let (sanction, until) = match offence.due {
-        Due::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
-        Due::Block => {
+        DueBlock::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
+        DueBlock::Block => {
             let repetition = model.addresses.blocks_counted_at(source, victim, scope, at).saturating_add(1);
             (Sanction::Block, escalation::port_block_until(repetition, at))
         }

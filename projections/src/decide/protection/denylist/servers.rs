@@ -4,7 +4,7 @@
 use log_format::event::{BlockReason, DenylistEvent, Sanction, Scope};
 use log_format::time::Timestamp;
 
-use super::{Due, Offence, dynamic_block, next_block, port_block_detail, soft_block};
+use super::{DueBlock, Offence, dynamic_block, next_block, port_block_detail, soft_block};
 use crate::decide::protection::escalation;
 use crate::decide::{Closed, Model, Pair, Verdict};
 
@@ -23,7 +23,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
     if is_listed || held.is_some_and(|held| !held.detail.is_dynamic) {
         return None;
     }
-    let due = if offence.due == Due::Block { Sanction::Block } else { Sanction::SoftBlock };
+    let due = if offence.due == DueBlock::Block { Sanction::Block } else { Sanction::SoftBlock };
     let pair = Pair { source, victim, closed: Closed::of(offence.scope, due) };
     let is_new = !model.addresses.pairs.covers(pair, at);
     match (pair.closed, held) {
@@ -35,7 +35,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, Some(held)) => {
-            let slid = escalation::slid_until(held.detail.length, held.until, at);
+            let slid = escalation::extended_until(held.detail.length, held.until, at);
             let until = slid.filter(|_| !model.settings.is_flat()).or(is_new.then_some(held.until))?;
             let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
             dynamic_block(model, offence, (Sanction::Block, until, held.detail.block_count))

@@ -110,28 +110,28 @@ impl CodedRows {
     }
 
     /// Prepares a search for rows with one of these values, which are sorted.
-    pub(super) fn having(&self, codes: &[u16]) -> Having<'_> {
+    pub(super) fn having(&self, codes: &[u16]) -> MatchingRows<'_> {
         // Reading a row by index costs this many times more than scanning it.
         const RARE: usize = 16;
         // Up to this many runs, comparing is faster than a table lookup.
         const RUNS: usize = 6;
         let count = self.count_of(codes);
         let runs = codes.chunk_by(|one, next| one + 1 == *next);
-        let way = if !self.order.is_empty() && count <= self.codes.len() / RARE {
+        let access_path = if !self.order.is_empty() && count <= self.codes.len() / RARE {
             let mut rows: Vec<u16> =
                 codes.iter().flat_map(|code| self.rows_of(usize::from(*code))).copied().collect();
             rows.sort_unstable();
-            Way::Rows(rows)
+            AccessPath::Rows(rows)
         } else if runs.clone().take(RUNS + 1).count() <= RUNS {
-            Way::Runs(&self.codes, runs.filter_map(|run| Some(*run.first()?..=*run.last()?)).collect())
+            AccessPath::Runs(&self.codes, runs.filter_map(|run| Some(*run.first()?..=*run.last()?)).collect())
         } else {
             let mut is_meant = vec![0_u8; self.values()];
             for code in codes {
                 is_meant.get_mut(usize::from(*code)).into_iter().for_each(|slot| *slot = 1);
             }
-            Way::Table(&self.codes, is_meant)
+            AccessPath::Table(&self.codes, is_meant)
         };
-        Having { count, way }
+        MatchingRows { count, access_path }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -140,14 +140,14 @@ impl CodedRows {
 }
 
 /// Rows that have one of some values.
-pub(super) struct Having<'a> {
+pub(super) struct MatchingRows<'a> {
     /// The number of such rows.
     pub(super) count: usize,
-    way: Way<'a>,
+    access_path: AccessPath<'a>,
 }
 
 /// How the rows are found.
-enum Way<'a> {
+enum AccessPath<'a> {
     /// The rows themselves.
     Rows(Vec<u16>),
     /// The values form few runs, such as those with a common beginning: many rows are compared at
@@ -157,20 +157,20 @@ enum Way<'a> {
     Table(&'a Codes, Vec<u8>),
 }
 
-impl Having<'_> {
+impl MatchingRows<'_> {
     /// Marks the rows. The first mark belongs to row `from`.
     pub(super) fn mark(&self, from: usize, marks: &mut [u8]) {
         let range = from..from.saturating_add(marks.len());
-        match &self.way {
-            Way::Rows(rows) => {
+        match &self.access_path {
+            AccessPath::Rows(rows) => {
                 let first = rows.partition_point(|row| usize::from(*row) < from);
                 for row in rows.get(first..).unwrap_or_default() {
                     let Some(mark) = marks.get_mut(usize::from(*row) - from) else { break };
                     *mark = 1;
                 }
             }
-            Way::Runs(codes, runs) => runs.iter().for_each(|run| codes.mark_run(run, from, marks)),
-            Way::Table(codes, is_meant) => {
+            AccessPath::Runs(codes, runs) => runs.iter().for_each(|run| codes.mark_run(run, from, marks)),
+            AccessPath::Table(codes, is_meant) => {
                 let mut marks = marks.iter_mut();
                 codes.for_each(range, |code| {
                     if let (Some(mark), Some(is_meant)) = (marks.next(), is_meant.get(code)) {

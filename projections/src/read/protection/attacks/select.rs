@@ -9,7 +9,7 @@ use memchr::memmem::Finder;
 use super::AttackOrder;
 use super::column::{Column, Dictionary};
 use super::filter::{AttackFilter, Condition, Range as Stretch, Term};
-use super::rows::{CodedRows, Having};
+use super::rows::{CodedRows, MatchingRows};
 use super::segment::Segment;
 
 /// Rows that are marked at a time: a page is mostly found in the first few thousand.
@@ -34,7 +34,7 @@ pub(super) struct Selected<'a> {
 /// Rows that match in at least one column; or, if excluded, those that match in none.
 struct Marking<'a> {
     /// Each with the first row for which it counts.
-    columns: Vec<(usize, Having<'a>)>,
+    columns: Vec<(usize, MatchingRows<'a>)>,
     is_excluded: bool,
 }
 
@@ -136,7 +136,7 @@ impl<'a> Selected<'a> {
     /// The number of selected rows.
     pub(super) fn count(&self) -> usize {
         if let [Marking { columns, is_excluded }] = self.terms.as_slice()
-            && let [(0, Having { count, .. })] = columns.as_slice()
+            && let [(0, MatchingRows { count, .. })] = columns.as_slice()
             && self.range.len() == self.segment.len()
         {
             return if *is_excluded { self.range.len() - count } else { *count };

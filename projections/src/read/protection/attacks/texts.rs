@@ -23,7 +23,8 @@ pub(super) struct Texts {
     kept: Lines,
     /// As displayed, in lower case; empty if that is the same.
     searched: Lines,
-    sieve: Sieve,
+    #[serde(rename = "sieve")]
+    trigrams: TrigramFilter,
 }
 
 /// Texts in one piece, each with its terminator.
@@ -38,7 +39,7 @@ pub(super) struct Lines {
 
 /// Which sequences of three bytes occur: a text with any other one is in no text.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct Sieve(#[serde(with = "super::packed")] Vec<u64>);
+struct TrigramFilter(#[serde(with = "super::packed")] Vec<u64>);
 
 impl Dictionary for Lines {
     type Item<'a> = &'a [u8];
@@ -75,15 +76,15 @@ impl Dictionary for Texts {
         let kept = Lines::of(items);
         let searched = if items.iter().all(|text| is_printable(text)) {
             if !kept.bytes.iter().any(u8::is_ascii_uppercase) {
-                let sieve = Sieve::of(&kept.bytes);
-                return Self { kept, searched: Lines::default(), sieve };
+                let trigrams = TrigramFilter::of(&kept.bytes);
+                return Self { kept, searched: Lines::default(), trigrams };
             }
             Lines { bytes: kept.bytes.to_ascii_lowercase(), ends: kept.ends.clone() }
         } else {
             Lines::gather(&items.iter().map(|text| TextFilter::shown(text)).collect::<Vec<_>>())
         };
-        let sieve = Sieve::of(&searched.bytes);
-        Self { kept, searched, sieve }
+        let trigrams = TrigramFilter::of(&searched.bytes);
+        Self { kept, searched, trigrams }
     }
 
     #[inline]
@@ -92,14 +93,14 @@ impl Dictionary for Texts {
     }
 
     fn bytes(&self) -> usize {
-        self.kept.bytes() + self.searched.bytes() + self.sieve.0.len() * 8
+        self.kept.bytes() + self.searched.bytes() + self.trigrams.0.len() * 8
     }
 }
 
 impl Texts {
     /// Indexes of the texts that contain this lower-case one.
     pub(super) fn containing(&self, part: &memmem::Finder<'_>) -> Vec<u16> {
-        if !self.sieve.may_have(part.needle()) {
+        if !self.trigrams.may_have(part.needle()) {
             return Vec::new();
         }
         let lines = if self.searched.ends.is_empty() { &self.kept } else { &self.searched };
@@ -138,7 +139,7 @@ impl Lines {
     }
 }
 
-impl Sieve {
+impl TrigramFilter {
     fn of(bytes: &[u8]) -> Self {
         if bytes.len() < SIEVED_FROM {
             return Self::default();
@@ -197,12 +198,12 @@ mod tests {
     fn a_sieve_passes_existing_texts_and_few_others() {
         let texts: Vec<String> = (10_000..12_000).map(|number| format!("agent {number}")).collect();
         let texts = Texts::of(&texts.iter().map(|text| text.as_bytes()).collect::<Vec<_>>());
-        assert!(!texts.sieve.0.is_empty());
+        assert!(!texts.trigrams.0.is_empty());
         for number in 10_000..12_000_u16 {
             let found = texts.containing(&memmem::Finder::new(&number.to_string()));
             assert_eq!(found, [number - 10_000]);
         }
-        let stopped = (0..1_000).filter(|number| !texts.sieve.may_have(format!("x{number}y").as_bytes()));
+        let stopped = (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
         assert!(900 < stopped.count());
     }
 }

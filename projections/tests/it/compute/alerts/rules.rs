@@ -1,7 +1,7 @@
 //! What ends an alert and what does not, which side it blames, and what it says of servers.
 
 use log_format::outcomes::{OfficesGone, Outcome};
-use projections::alerts::{About, Affected, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side};
+use projections::alerts::{AlertTarget, Affected, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side};
 use projections::host_status::Danger;
 use projections::readiness::AlertReach;
 
@@ -41,7 +41,7 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
         let (mut facts, shown) = (PhoneFacts::default(), scene.shown());
         facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
         facts.excuse_blocked_offices(
-            &About::server(scene.cluster.vps("pbx")),
+            &AlertTarget::server(scene.cluster.vps("pbx")),
             &shown.views.mail.alerts,
             shown.now,
         );

@@ -6,7 +6,7 @@ use api::ports::GuestSession;
 use engine_protocol::session::{CertificateSession, Frame, SessionRequest};
 use futures_util::future::join_all;
 use log_format::ids::{HostId, VpsId};
-use projections::decide::{Compute, Follows, Vps};
+use projections::decide::{Compute, AddressFailover, Vps};
 
 use super::one_line;
 use crate::runtime::compute::host::EngineHost;
@@ -29,7 +29,7 @@ impl Places {
                 .chain(vps.forwards().map(|own| own.outside.address));
             all.any(|own| {
                 compute.network_with(own).is_some_and(|own| {
-                    compute.routing_of(own).is_routed && compute.follows(own) == Follows::No
+                    compute.routing_of(own).is_routed && compute.follows(own) == AddressFailover::No
                 })
             })
         };

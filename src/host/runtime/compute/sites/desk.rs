@@ -19,7 +19,7 @@ use log_format::ids::{JobId, PairingId, RecoveryPointId, VpsId};
 use projections::decide::{
     FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text, site_feed_name,
 };
-use projections::feeds::{self, Named};
+use projections::feeds::{self, FeedEntries};
 use projections::plan::manifests::found_copy;
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
@@ -283,7 +283,7 @@ impl SiteDesk {
             let spared = Vec::from_iter(spared.into_iter().map(IpNet::from));
             let (named, left_out) = match feeds::read(blocked.as_bytes(), &spared) {
                 Ok(read) => (read.named, read.left_out),
-                Err(_) => (Named::of(std::iter::empty()), blocked.lines().count()),
+                Err(_) => (FeedEntries::of(std::iter::empty()), blocked.lines().count()),
             };
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
             let file = files.put(named.write().as_bytes()).map_err(lost)?;

@@ -18,19 +18,20 @@ pub(crate) struct Bound {
 
 /// A value for each key, with its time. The oldest entry is dropped first.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Aged<K: Ord, V> {
+#[serde(rename = "Aged")]
+pub(crate) struct ExpiringMap<K: Ord, V> {
     entries: BTreeMap<K, (Timestamp, V)>,
     /// Derived from `entries`.
     ages: BTreeSet<(Timestamp, K)>,
 }
 
-impl<K: Ord, V> Default for Aged<K, V> {
+impl<K: Ord, V> Default for ExpiringMap<K, V> {
     fn default() -> Self {
         Self { entries: BTreeMap::new(), ages: BTreeSet::new() }
     }
 }
 
-impl<K: Ord + Copy, V> Aged<K, V> {
+impl<K: Ord + Copy, V> ExpiringMap<K, V> {
     /// The last value and its time, unless it has expired at `now`.
     pub(crate) fn get(&self, key: &K, bound: Bound, now: Timestamp) -> Option<(Timestamp, &V)> {
         let (at, value) = self.entries.get(key)?;
@@ -68,7 +69,7 @@ impl<K: Ord + Copy, V> Aged<K, V> {
     }
 }
 
-impl<K: Ord + Canonical, V: Canonical> Canonical for Aged<K, V> {
+impl<K: Ord + Canonical, V: Canonical> Canonical for ExpiringMap<K, V> {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { entries, ages: _ } = self;
         entries.put(out);
@@ -87,17 +88,17 @@ mod tests {
 
     #[test]
     fn values_are_forgotten_when_they_are_old_or_too_many() {
-        let mut aged = Aged::default();
-        aged.insert(1, 'a', BOUND, at(100));
-        aged.insert(2, 'b', BOUND, at(101));
-        aged.insert(1, 'c', BOUND, at(102));
-        assert_eq!(aged.get(&1, BOUND, at(111)), Some((at(102), &'c')));
-        assert_eq!(aged.get(&2, BOUND, at(111)), None, "it is over");
-        aged.insert(3, 'd', BOUND, at(103));
-        assert_eq!(aged.get(&2, BOUND, at(103)), None, "the oldest makes room");
-        aged.forget(1..=2);
-        assert_eq!((aged.entries.len(), aged.ages.len()), (1, 1));
-        aged.insert(4, 'e', BOUND, at(200));
-        assert_eq!((aged.entries.len(), aged.ages.len()), (1, 1));
+        let mut expiring_map = ExpiringMap::default();
+        expiring_map.insert(1, 'a', BOUND, at(100));
+        expiring_map.insert(2, 'b', BOUND, at(101));
+        expiring_map.insert(1, 'c', BOUND, at(102));
+        assert_eq!(expiring_map.get(&1, BOUND, at(111)), Some((at(102), &'c')));
+        assert_eq!(expiring_map.get(&2, BOUND, at(111)), None, "it is over");
+        expiring_map.insert(3, 'd', BOUND, at(103));
+        assert_eq!(expiring_map.get(&2, BOUND, at(103)), None, "the oldest makes room");
+        expiring_map.forget(1..=2);
+        assert_eq!((expiring_map.entries.len(), expiring_map.ages.len()), (1, 1));
+        expiring_map.insert(4, 'e', BOUND, at(200));
+        assert_eq!((expiring_map.entries.len(), expiring_map.ages.len()), (1, 1));
     }
 }

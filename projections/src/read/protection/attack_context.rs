@@ -14,7 +14,8 @@ const MAX_CHANGES: usize = 64;
 
 /// The changes of the hosts' versions and of geo protection.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Circumstances {
+#[serde(rename = "Circumstances")]
+pub struct AttackContext {
     /// For each host, its version of Palisade and its kernel.
     versions: BTreeMap<HostId, Changes<(Text, Text)>>,
     geo_protection: Changes<bool>,
@@ -40,13 +41,13 @@ impl<T: PartialEq> Changes<T> {
     }
 }
 
-impl Default for Circumstances {
+impl Default for AttackContext {
     fn default() -> Self {
         Self { geo_protection: Changes([(LogIndex::default(), false)].into()), ..Self::unknown() }
     }
 }
 
-impl Circumstances {
+impl AttackContext {
     /// For a reader who may know none of it.
     pub fn unknown() -> Self {
         Self { versions: BTreeMap::new(), geo_protection: Changes::default() }
@@ -73,7 +74,7 @@ impl Circumstances {
 }
 
 /// Every collection here is ordered, so the saved bytes are canonical.
-impl Canonical for Circumstances {
+impl Canonical for AttackContext {
     fn put(&self, out: &mut CanonicalHasher) {
         log_format::codec::encode_state(self).ok().put(out);
     }
@@ -85,8 +86,8 @@ mod tests {
 
     #[test]
     fn an_entry_has_the_value_of_its_time_until_that_is_forgotten() {
-        let mut all = Circumstances::default();
-        let at = |all: &Circumstances, index| all.geo_protection(LogIndex::new(index));
+        let mut all = AttackContext::default();
+        let at = |all: &AttackContext, index| all.geo_protection(LogIndex::new(index));
         all.set_geo_protection(LogIndex::new(10), true);
         all.set_geo_protection(LogIndex::new(11), true);
         assert_eq!([9, 10, 12].map(|index| at(&all, index)), [Some(false), Some(true), Some(true)]);
