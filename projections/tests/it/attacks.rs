@@ -75,7 +75,7 @@ impl Numbers {
 }
 
 /// A folded log of attacks, and the attacks that it must contain.
-struct Scene {
+struct Fixture {
     views: ReadModels,
     rows: Vec<AttackRow>,
     now: Timestamp,
@@ -97,9 +97,9 @@ fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
 
 /// Entries of one to three attacks; one of them erases the attack data of older entries. At times
 /// one attack is repeated for so long that whole segments have one value in a column.
-fn scene(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Scene {
+fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fixture {
     let mut numbers = Numbers(seed);
-    let mut scene = Scene {
+    let mut fixture = Fixture {
         views: ReadModels::default(),
         rows: Vec::new(),
         now: Timestamp::from_seconds(START),
@@ -110,30 +110,30 @@ fn scene(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Scene
         if entry % 300 == 1 {
             repeated = (numbers.below(4) == 0).then(|| numbers.attack());
         }
-        scene.now = scene.now.after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
-        let (index, at) = (LogIndex::new(entry), scene.now);
+        fixture.now = fixture.now.after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
+        let (index, at) = (LogIndex::new(entry), fixture.now);
         let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - numbers.below(1_000_000));
         let mut events = Vec::new();
         if erased == Some(entry) {
             let last = LogIndex::new(entry / 3);
             let cut = RetentionCut { chapter: ChapterNumber::new(1), last, by: Actor::System };
             events.push(recorded(at, Event::Chapter(ChapterEvent::Erased(cut))));
-            scene.rows.retain(|row| last < row.id.index);
+            fixture.rows.retain(|row| last < row.id.index);
         }
         let host = 1 + numbers.below(3);
         for _ in 0..=numbers.below(3) {
             let attack = repeated.clone().unwrap_or_else(|| numbers.attack());
             let id = Position { index, ordinal: u16::try_from(events.len()).unwrap() };
-            scene.rows.push(AttackRow::new(id, (at, observed_at), HostId::new(host), &attack));
+            fixture.rows.push(AttackRow::new(id, (at, observed_at), HostId::new(host), &attack));
             events.push(recorded(observed_at, Event::Attack(AttackEvent::Observed(attack))));
         }
         let envelope = envelope(host, at, events);
-        scene.views.evolve(index, &envelope);
-        scene.entries.push((index, envelope));
+        fixture.views.evolve(index, &envelope);
+        fixture.entries.push((index, envelope));
     }
-    let now = scene.now;
-    scene.rows.retain(|row| now < row.at.after(ATTACKS_KEPT_FOR));
-    scene
+    let now = fixture.now;
+    fixture.rows.retain(|row| now < row.at.after(ATTACKS_KEPT_FOR));
+    fixture
 }
 
 /// Four of the victims belong to a bank, except for the second of them.
@@ -208,8 +208,8 @@ fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
     counted(rows, |row| row.source).into_iter().map(|(source, attacks)| of(source, attacks)).collect()
 }
 
-fn check(scene: &Scene, filter: &AttackFilter, expected: &[&AttackRow], page: Page) {
-    let log = &scene.views.attacks;
+fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page: Page) {
+    let log = &fixture.views.attacks;
     assert_eq!(log.count(filter), expected.len());
     let oldest: Vec<AttackRow> = expected.iter().copied().cloned().collect();
     let newest: Vec<AttackRow> = oldest.iter().rev().cloned().collect();
@@ -268,12 +268,12 @@ proptest! {
         as_of in prop::option::of(0..4_000_u64),
         skip in 0..200_usize,
     ) {
-        let scene = scene(seed, entries, Duration::from_secs(60 * minutes), erased);
+        let fixture = fixture(seed, entries, Duration::from_secs(60 * minutes), erased);
         let text = terms.iter().map(|(text, _)| *text).collect::<Vec<_>>().join(" ");
-        let mut filter = AttackFilter::kept_at(scene.now).matching(&text, &names()).unwrap();
+        let mut filter = AttackFilter::kept_at(fixture.now).matching(&text, &names()).unwrap();
         let mut expected: Vec<&AttackRow> =
-            scene.rows.iter().filter(|row| terms.iter().all(|(_, fits)| fits(row))).collect();
-        let time = |entry: u64| scene.entries.get(usize::try_from(entry).unwrap()).map(|(_, entry)| entry.accepted_at);
+            fixture.rows.iter().filter(|row| terms.iter().all(|(_, fits)| fits(row))).collect();
+        let time = |entry: u64| fixture.entries.get(usize::try_from(entry).unwrap()).map(|(_, entry)| entry.accepted_at);
         if let Some((since, until)) = range.map(|(since, until)| (time(since), time(until))) {
             filter = filter.within(since, until);
             expected.retain(|row| since.is_none_or(|since| since <= row.at) && until.is_none_or(|until| row.at < until));
@@ -282,9 +282,9 @@ proptest! {
             filter = filter.as_of(last);
             expected.retain(|row| row.id.index <= last);
         }
-        check(&scene, &filter, &expected, Page { skip, take: 15 });
-        for row in scene.rows.iter().step_by(97) {
-            prop_assert_eq!(scene.views.attacks.get(row.id, scene.now), Some(row.clone()));
+        check(&fixture, &filter, &expected, Page { skip, take: 15 });
+        for row in fixture.rows.iter().step_by(97) {
+            prop_assert_eq!(fixture.views.attacks.get(row.id, fixture.now), Some(row.clone()));
         }
     }
 
@@ -295,15 +295,15 @@ proptest! {
         erased in prop::option::of(1..5_000_u64),
         cut in 0..5_000_usize,
     ) {
-        let scene = scene(seed, 5_000, Duration::from_secs(60 * minutes), erased);
-        let (before, after) = scene.entries.split_at(cut);
+        let fixture = fixture(seed, 5_000, Duration::from_secs(60 * minutes), erased);
+        let (before, after) = fixture.entries.split_at(cut);
         let mut views = ReadModels::default();
         before.iter().for_each(|(index, envelope)| views.evolve(*index, envelope));
         let mut views = taken_up(&views);
         after.iter().for_each(|(index, envelope)| views.evolve(*index, envelope));
-        prop_assert_eq!(views.state_hash(), scene.views.state_hash());
+        prop_assert_eq!(views.state_hash(), fixture.views.state_hash());
         let all = |views: &ReadModels| views.attacks.clone().into_rows(AttackFilter::default(), AttackOrder::Oldest);
-        prop_assert_eq!((views.attacks.len(), views.attacks.bytes()), (scene.rows.len(), scene.views.attacks.bytes()));
-        prop_assert!(all(&views).eq(scene.rows.iter().cloned()));
+        prop_assert_eq!((views.attacks.len(), views.attacks.bytes()), (fixture.rows.len(), fixture.views.attacks.bytes()));
+        prop_assert!(all(&views).eq(fixture.rows.iter().cloned()));
     }
 }

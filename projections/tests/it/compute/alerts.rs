@@ -5,17 +5,17 @@ mod hosts;
 mod own;
 mod rules;
 mod safety;
-mod scene;
+mod fixture;
 mod servers;
 mod settings;
 
 use projections::alerts::{AlertKind, affected, headline};
 
-use self::scene::{SET_UP_PATIENCE, Scene};
+use self::fixture::{SET_UP_PATIENCE, Fixture};
 use super::*;
 
 /// A kind, its cause, and its cure.
-type Row = (AlertKind, fn(&mut Scene), fn(&mut Scene));
+type Row = (AlertKind, fn(&mut Fixture), fn(&mut Fixture));
 
 fn rows() -> impl Iterator<Item = Row> {
     [fencing::ROWS, hosts::ROWS, own::ROWS, safety::ROWS, servers::ROWS, settings::ROWS]
@@ -25,40 +25,40 @@ fn rows() -> impl Iterator<Item = Row> {
 }
 
 fn play((kind, cause, cure): Row) {
-    let mut scene = Scene::new();
-    cause(&mut scene);
+    let mut fixture = Fixture::new();
+    cause(&mut fixture);
     let alert = if kind == AlertKind::NoLeader {
-        scene.settle();
-        assert_eq!(scene.recorded(kind), None, "only a leader could record it");
-        scene.listed(kind).expect("it is not listed")
+        fixture.settle();
+        assert_eq!(fixture.recorded(kind), None, "only a leader could record it");
+        fixture.listed(kind).expect("it is not listed")
     } else {
-        await_record(&mut scene, kind)
+        await_record(&mut fixture, kind)
     };
-    assert_eq!(scene.listed(kind).map(|listed| listed.id), Some(alert.id.clone()));
+    assert_eq!(fixture.listed(kind).map(|listed| listed.id), Some(alert.id.clone()));
 
-    let (trouble, servers) = (headline(&alert, &[]), affected(scene.shown(), &alert, true));
+    let (trouble, servers) = (headline(&alert, &[]), affected(fixture.shown(), &alert, true));
     assert!((1..=16).contains(&trouble.split_whitespace().count()), "{trouble}");
     assert!(headline(&alert, &servers).starts_with(&trouble));
     assert_ne!(alert.remedy, "");
 
-    scene.look_after(1);
-    assert!(scene.listed(kind).is_some(), "it has ended without its cure");
-    cure(&mut scene);
-    scene.look();
-    assert_eq!((scene.recorded(kind), scene.listed(kind)), (None, None), "it outlasts its cure");
-    let has_ended = scene.cluster.world.views.mail.alerts.ended().any(|(ended, _)| ended.id == alert.id);
+    fixture.look_after(1);
+    assert!(fixture.listed(kind).is_some(), "it has ended without its cure");
+    cure(&mut fixture);
+    fixture.look();
+    assert_eq!((fixture.recorded(kind), fixture.listed(kind)), (None, None), "it outlasts its cure");
+    let has_ended = fixture.cluster.world.views.mail.alerts.ended().any(|(ended, _)| ended.id == alert.id);
     assert_eq!(has_ended, kind != AlertKind::NoLeader);
 }
 
 /// Checks that the log gets an alert when its patience is over, and no second sooner.
-fn await_record(scene: &mut Scene, kind: AlertKind) -> Alert {
-    scene.look();
+fn await_record(fixture: &mut Fixture, kind: AlertKind) -> Alert {
+    fixture.look();
     if let Some(seconds) = kind.patience().unwrap_or(SET_UP_PATIENCE).as_secs().checked_sub(1) {
-        scene.look_after(seconds);
-        assert_eq!(scene.recorded(kind), None, "it is recorded too soon");
-        scene.look_after(1);
+        fixture.look_after(seconds);
+        assert_eq!(fixture.recorded(kind), None, "it is recorded too soon");
+        fixture.look_after(1);
     }
-    scene.recorded(kind).expect("it is not recorded")
+    fixture.recorded(kind).expect("it is not recorded")
 }
 
 #[test]

@@ -8,8 +8,8 @@ use projections::readiness::{GapKind, Readiness, left_to_majority};
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::FenceUnheard, isolate_ports, |scene| probe(&mut scene.cluster, TWO, good_path(TWO))),
-    (AlertKind::FenceUnheard, isolate_ports, |scene| choose(&mut scene.cluster, NetworkFence::Majority)),
+    (AlertKind::FenceUnheard, isolate_ports, |fixture| probe(&mut fixture.cluster, TWO, good_path(TWO))),
+    (AlertKind::FenceUnheard, isolate_ports, |fixture| choose(&mut fixture.cluster, NetworkFence::Majority)),
 ];
 
 fn good_path(host: HostId) -> GuestPath {
@@ -31,77 +31,77 @@ fn choose(cluster: &mut Cluster, fence: NetworkFence) {
 }
 
 /// The gateway fences `pbx`, and the second host stands by.
-fn armed() -> Scene {
-    let mut scene = Scene::of(Cluster::protected(FailoverMode::Automatic));
-    let cluster = &mut scene.cluster;
+fn armed() -> Fixture {
+    let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
+    let cluster = &mut fixture.cluster;
     share_a_switch(cluster);
     cluster.due();
     let since = cluster.state().fence_of(cluster.pbx).expect("it is not arming").since;
     cluster.report(ONE, Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])));
     assert!(cluster.state().is_armed(cluster.pbx));
-    scene
+    fixture
 }
 
-fn isolate_ports(scene: &mut Scene) {
-    *scene = armed();
-    probe(&mut scene.cluster, TWO, GuestPath { peers: vec![(ONE, false)], ..good_path(TWO) });
+fn isolate_ports(fixture: &mut Fixture) {
+    *fixture = armed();
+    probe(&mut fixture.cluster, TWO, GuestPath { peers: vec![(ONE, false)], ..good_path(TWO) });
 }
 
-fn ask(scene: &mut Scene, answers: bool) {
-    let asked = FencingReport::Asked(vec![(scene.cluster.pbx, ONE, Some(answers))]);
-    assert_ne!(scene.cluster.report(TWO, Report::Fencing(asked)), []);
+fn ask(fixture: &mut Fixture, answers: bool) {
+    let asked = FencingReport::Asked(vec![(fixture.cluster.pbx, ONE, Some(answers))]);
+    assert_ne!(fixture.cluster.report(TWO, Report::Fencing(asked)), []);
 }
 
-fn stop_palisade(scene: &mut Scene) {
-    scene.cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
-    scene.cluster.lose(ONE);
+fn stop_palisade(fixture: &mut Fixture) {
+    fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
+    fixture.cluster.lose(ONE);
 }
 
-fn outcomes(scene: &Scene, alert: &Alert) -> Vec<FailoverOutcome> {
-    affected(scene.shown(), alert, true).iter().filter_map(|row| row.outcome).collect()
+fn outcomes(fixture: &Fixture, alert: &Alert) -> Vec<FailoverOutcome> {
+    affected(fixture.shown(), alert, true).iter().filter_map(|row| row.outcome).collect()
 }
 
 #[test]
 fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_failing_over() {
-    type Failure = (AlertKind, fn(&mut Scene));
+    type Failure = (AlertKind, fn(&mut Fixture));
     let failures: [Failure; 4] = [
-        (AlertKind::HostInactive, |scene| scene.cluster.lose(ONE)),
-        (AlertKind::HostInactive, |scene| {
-            scene.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
-            scene.cluster.lose(ONE);
+        (AlertKind::HostInactive, |fixture| fixture.cluster.lose(ONE)),
+        (AlertKind::HostInactive, |fixture| {
+            fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
+            fixture.cluster.lose(ONE);
         }),
-        (AlertKind::EnginesDown, |scene| _ = scene.cluster.report(ONE, Report::Capabilities(None, 20))),
-        (AlertKind::HostStalled, |scene| scene.cluster.note_fault(ONE, HostFault::Stalled, true)),
+        (AlertKind::EnginesDown, |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities(None, 20))),
+        (AlertKind::HostStalled, |fixture| fixture.cluster.note_fault(ONE, HostFault::Stalled, true)),
     ];
     for (kind, fail) in failures {
-        let mut scene = armed();
-        fail(&mut scene);
-        assert_eq!(outcomes(&scene, &scene.listed(kind).unwrap()), [FailoverOutcome::Unknown], "{kind:?}");
+        let mut fixture = armed();
+        fail(&mut fixture);
+        assert_eq!(outcomes(&fixture, &fixture.listed(kind).unwrap()), [FailoverOutcome::Unknown], "{kind:?}");
 
-        ask(&mut scene, true);
-        let alert = scene.listed(kind).unwrap();
-        assert_eq!(outcomes(&scene, &alert), [FailoverOutcome::StaysPluggedIn], "{kind:?}");
+        ask(&mut fixture, true);
+        let alert = fixture.listed(kind).unwrap();
+        assert_eq!(outcomes(&fixture, &alert), [FailoverOutcome::StaysPluggedIn], "{kind:?}");
         assert_eq!(alert.error, "pbx answers and runs on");
         assert!(!alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"), "{alert:?}");
-        assert_eq!(off_network(scene.cluster.state(), scene.cluster.vps("pbx"), None), None);
+        assert_eq!(off_network(fixture.cluster.state(), fixture.cluster.vps("pbx"), None), None);
 
-        ask(&mut scene, false);
-        let alert = scene.listed(kind).unwrap();
-        assert_eq!((alert.severity, outcomes(&scene, &alert)), (Severity::Critical, vec![FailoverOutcome::FailsOver(TWO)]));
+        ask(&mut fixture, false);
+        let alert = fixture.listed(kind).unwrap();
+        assert_eq!((alert.severity, outcomes(&fixture, &alert)), (Severity::Critical, vec![FailoverOutcome::FailsOver(TWO)]));
     }
 }
 
 #[test]
 fn a_long_lease_neither_ends_a_fenced_server_nor_hides_its_silence() {
-    let mut scene = armed();
-    stop_palisade(&mut scene);
-    ask(&mut scene, true);
-    let alert = scene.listed(AlertKind::HostInactive).unwrap();
+    let mut fixture = armed();
+    stop_palisade(&mut fixture);
+    ask(&mut fixture, true);
+    let alert = fixture.listed(AlertKind::HostInactive).unwrap();
     assert!(alert.text.ends_with("; its servers answer and run on") && alert.servers.is_empty(), "{alert:?}");
-    ask(&mut scene, false);
-    assert_eq!(outcomes(&scene, &scene.listed(AlertKind::HostInactive).unwrap()), [FailoverOutcome::FailsOver(TWO)]);
-    scene.cluster.note_fault(TWO, HostFault::Stalled, true);
-    assert!(scene.listed(AlertKind::FailoverHeld).is_some());
+    ask(&mut fixture, false);
+    assert_eq!(outcomes(&fixture, &fixture.listed(AlertKind::HostInactive).unwrap()), [FailoverOutcome::FailsOver(TWO)]);
+    fixture.cluster.note_fault(TWO, HostFault::Stalled, true);
+    assert!(fixture.listed(AlertKind::FailoverHeld).is_some());
 }
 
 #[test]
@@ -113,14 +113,14 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
         (GuestPath::default(), "VLAN"),
         (elsewhere, "another subnet"),
     ] {
-        let mut scene = armed();
-        probe(&mut scene.cluster, TWO, path);
-        scene.cluster.note_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
-        let alert = scene.listed(AlertKind::UplinkDown).unwrap();
+        let mut fixture = armed();
+        probe(&mut fixture.cluster, TWO, path);
+        fixture.cluster.note_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
+        let alert = fixture.listed(AlertKind::UplinkDown).unwrap();
         assert!(alert.remedy.contains(cause), "{alert:?}");
-        assert_eq!(scene.listed(AlertKind::FenceUnheard), None);
-        scene.cluster.expect_gap(GapKind::StandbyUnreached, "network list");
-        let reason = Readiness::of(scene.shown(), &scene.view, |_| true).gaps[0].reason(scene.shown());
+        assert_eq!(fixture.listed(AlertKind::FenceUnheard), None);
+        fixture.cluster.expect_gap(GapKind::StandbyUnreached, "network list");
+        let reason = Readiness::of(fixture.shown(), &fixture.view, |_| true).gaps[0].reason(fixture.shown());
         assert!(reason.contains("at host2, ") && reason.contains(cause), "{reason}");
     }
 }
@@ -128,9 +128,9 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
 #[test]
 fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
     for host in [ONE, TWO] {
-        let mut scene = armed();
-        probe(&mut scene.cluster, host, GuestPath::default());
-        let state = scene.cluster.state();
+        let mut fixture = armed();
+        probe(&mut fixture.cluster, host, GuestPath::default());
+        let state = fixture.cluster.state();
         let lan = state.network("lan").unwrap();
         let is_lost =
             |lacks_carrier, verdict| state.uplink_report(host, lan, Some(lacks_carrier), verdict).is_some();
@@ -138,27 +138,27 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         assert!(is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted)));
         assert_eq!(state.path_trouble(host, lan), None);
 
-        scene.cluster.due();
-        let reasons = Vec::from_iter(left_to_majority(scene.shown(), |_| true).into_keys());
+        fixture.cluster.due();
+        let reasons = Vec::from_iter(left_to_majority(fixture.shown(), |_| true).into_keys());
         assert_eq!(reasons[0].name, "gateway_silent");
         assert!(reasons[0].detail.ends_with(&format!("host{host}")), "{reasons:?}");
-        assert_eq!(scene.listed(AlertKind::UplinkDown), None);
+        assert_eq!(fixture.listed(AlertKind::UplinkDown), None);
     }
 }
 
 #[test]
 fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
-    let reasons = |scene: &Scene| {
-        Vec::from_iter(left_to_majority(scene.shown(), |_| true).into_keys().map(|reason| reason.name))
+    let reasons = |fixture: &Fixture| {
+        Vec::from_iter(left_to_majority(fixture.shown(), |_| true).into_keys().map(|reason| reason.name))
     };
-    assert_eq!(reasons(&Scene::new()), [""; 0], "a server without copies has no lease");
+    assert_eq!(reasons(&Fixture::new()), [""; 0], "a server without copies has no lease");
     assert_eq!(reasons(&armed()), [""; 0]);
-    let mut scene = Scene::of(Cluster::protected(FailoverMode::Automatic));
-    scene.cluster.see(&[BridgeState::Missing; 3]);
-    assert_eq!((reasons(&scene), scene.cluster.gaps()), (vec!["no_single_gateway"], vec![]));
+    let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
+    fixture.cluster.see(&[BridgeState::Missing; 3]);
+    assert_eq!((reasons(&fixture), fixture.cluster.gaps()), (vec!["no_single_gateway"], vec![]));
 
-    let mut scene = armed();
-    choose(&mut scene.cluster, NetworkFence::Majority);
-    scene.cluster.due();
-    assert_eq!((reasons(&scene), scene.cluster.gaps()), (vec!["chosen"], vec![]));
+    let mut fixture = armed();
+    choose(&mut fixture.cluster, NetworkFence::Majority);
+    fixture.cluster.due();
+    assert_eq!((reasons(&fixture), fixture.cluster.gaps()), (vec!["chosen"], vec![]));
 }

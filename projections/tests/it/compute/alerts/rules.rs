@@ -6,42 +6,42 @@ use projections::host_status::Danger;
 use projections::readiness::AlertReach;
 
 use super::own::refusal;
-use super::scene::{filled, serving};
+use super::fixture::{filled, serving};
 use super::*;
 
-fn dismiss(scene: &mut Scene, kind: AlertKind) -> Result<Vec<Event>, Rejection> {
-    let alert = scene.recorded(kind).unwrap().id;
-    scene.cluster.world.submit(CommandBody::mail(AlertDismissed { alert, kind: String::new() }))
+fn dismiss(fixture: &mut Fixture, kind: AlertKind) -> Result<Vec<Event>, Rejection> {
+    let alert = fixture.recorded(kind).unwrap().id;
+    fixture.cluster.world.submit(CommandBody::mail(AlertDismissed { alert, kind: String::new() }))
 }
 
 #[test]
 fn an_unknown_outcome_ends_no_alert() {
     let of_phones = |(kind, ..): &Row| kind.part().is_some() || *kind == AlertKind::PhonesBlocked;
     for (kind, cause, _) in rows().filter(of_phones) {
-        let mut scene = Scene::new();
-        cause(&mut scene);
-        scene.settle();
-        scene.server().phones = PhoneFacts::default();
-        (scene.server().audio, scene.facts.uplink_audio) = Default::default();
-        scene.settle();
-        assert!(scene.recorded(kind).is_some(), "{kind:?}");
+        let mut fixture = Fixture::new();
+        cause(&mut fixture);
+        fixture.settle();
+        fixture.server().phones = PhoneFacts::default();
+        (fixture.server().audio, fixture.facts.uplink_audio) = Default::default();
+        fixture.settle();
+        assert!(fixture.recorded(kind).is_some(), "{kind:?}");
     }
 }
 
 #[test]
 fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() {
-    let mut scene = Scene::new();
+    let mut fixture = Fixture::new();
     for passage in [Outcome::Fails(()), Outcome::Works] {
-        scene.server().phones.passage = passage;
-        scene.look();
-        scene.look_after(10);
+        fixture.server().phones.passage = passage;
+        fixture.look();
+        fixture.look_after(10);
     }
     let mut sides_after = |seconds| {
-        scene.look_after(seconds);
-        let (mut facts, shown) = (PhoneFacts::default(), scene.shown());
+        fixture.look_after(seconds);
+        let (mut facts, shown) = (PhoneFacts::default(), fixture.shown());
         facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
         facts.excuse_blocked_offices(
-            &AlertTarget::server(scene.cluster.vps("pbx")),
+            &AlertTarget::server(fixture.cluster.vps("pbx")),
             &shown.views.mail.alerts,
             shown.now,
         );
@@ -52,43 +52,43 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
 
 #[test]
 fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() {
-    let mut scene = Scene::new();
-    let pbx = scene.cluster.pbx;
-    scene.server().condition = Some(ServerCondition::Silent);
-    scene.look();
-    let alert = scene.recorded(AlertKind::ServerSilent).unwrap();
-    scene.cluster.complete(ComputeCommand::Move(pbx, Some(TWO)));
-    let after_seeing = |scene: &mut Scene, facts: Option<ServerFacts>| {
-        scene.facts.servers = Vec::from_iter(facts);
-        scene.settle();
-        scene.recorded(AlertKind::ServerSilent)
+    let mut fixture = Fixture::new();
+    let pbx = fixture.cluster.pbx;
+    fixture.server().condition = Some(ServerCondition::Silent);
+    fixture.look();
+    let alert = fixture.recorded(AlertKind::ServerSilent).unwrap();
+    fixture.cluster.complete(ComputeCommand::Move(pbx, Some(TWO)));
+    let after_seeing = |fixture: &mut Fixture, facts: Option<ServerFacts>| {
+        fixture.facts.servers = Vec::from_iter(facts);
+        fixture.settle();
+        fixture.recorded(AlertKind::ServerSilent)
     };
     for facts in [None, Some(serving(pbx))] {
-        assert_eq!(after_seeing(&mut scene, facts).as_ref(), Some(&alert), "the old host has ended it");
+        assert_eq!(after_seeing(&mut fixture, facts).as_ref(), Some(&alert), "the old host has ended it");
     }
 
-    scene.turn_to(TWO);
+    fixture.turn_to(TWO);
     let starting = ServerFacts { condition: Some(ServerCondition::Starting), ..serving(pbx) };
     for facts in [None, Some(starting), Some(ServerFacts { is_proven: false, ..serving(pbx) })] {
-        assert_eq!(after_seeing(&mut scene, facts.clone()).as_ref(), Some(&alert), "{facts:?}");
+        assert_eq!(after_seeing(&mut fixture, facts.clone()).as_ref(), Some(&alert), "{facts:?}");
     }
-    assert_eq!(after_seeing(&mut scene, Some(serving(pbx))), None);
+    assert_eq!(after_seeing(&mut fixture, Some(serving(pbx))), None);
 }
 
 #[test]
 fn a_person_dismisses_a_remembered_failure_and_no_dead_host() {
-    let mut scene = Scene::new();
-    scene.outcomes().trunks = refusal();
-    scene.cluster.lose(THREE);
-    scene.settle();
-    let id = scene.recorded(AlertKind::TrunkUnregistered).unwrap().id;
-    dismiss(&mut scene, AlertKind::TrunkUnregistered).unwrap();
-    assert_eq!(scene.recorded(AlertKind::TrunkUnregistered), None);
-    let world = &scene.cluster.world;
+    let mut fixture = Fixture::new();
+    fixture.outcomes().trunks = refusal();
+    fixture.cluster.lose(THREE);
+    fixture.settle();
+    let id = fixture.recorded(AlertKind::TrunkUnregistered).unwrap().id;
+    dismiss(&mut fixture, AlertKind::TrunkUnregistered).unwrap();
+    assert_eq!(fixture.recorded(AlertKind::TrunkUnregistered), None);
+    let world = &fixture.cluster.world;
     assert!(world.views.mail.alerts.dismissed_at(&id, world.now).is_some(), "its host has to forget it");
 
-    assert_eq!(dismiss(&mut scene, AlertKind::HostInactive).unwrap_err().code(), "not_dismissible");
-    assert!(scene.recorded(AlertKind::HostInactive).is_some());
+    assert_eq!(dismiss(&mut fixture, AlertKind::HostInactive).unwrap_err().code(), "not_dismissible");
+    assert!(fixture.recorded(AlertKind::HostInactive).is_some());
 }
 
 #[test]
@@ -113,11 +113,11 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         ),
     ];
     for (troubles, sides, alerts) in cases {
-        let mut scene = Scene::new();
-        rows().filter(|(kind, ..)| troubles.contains(kind)).for_each(|(_, cause, _)| cause(&mut scene));
-        assert_eq!(scene.server().phones.sides(), sides, "{troubles:?}");
-        scene.settle();
-        let raised = troubles.into_iter().filter(|kind| scene.recorded(*kind).is_some());
+        let mut fixture = Fixture::new();
+        rows().filter(|(kind, ..)| troubles.contains(kind)).for_each(|(_, cause, _)| cause(&mut fixture));
+        assert_eq!(fixture.server().phones.sides(), sides, "{troubles:?}");
+        fixture.settle();
+        let raised = troubles.into_iter().filter(|kind| fixture.recorded(*kind).is_some());
         assert_eq!(Vec::from_iter(raised), alerts, "{troubles:?}");
     }
 }
@@ -131,56 +131,56 @@ fn refused_calls_of_a_carrier_name_their_likely_cause() {
         (488, "no codec or encryption in common"),
         (503, "fails its calls with 503"),
     ] {
-        let mut scene = Scene::new();
-        scene.outcomes().calls = Outcome::Fails(status);
-        scene.settle();
-        let alert = scene.recorded(AlertKind::CallsFailing).unwrap();
+        let mut fixture = Fixture::new();
+        fixture.outcomes().calls = Outcome::Fails(status);
+        fixture.settle();
+        let alert = fixture.recorded(AlertKind::CallsFailing).unwrap();
         assert!(alert.text.contains(words), "{}", alert.text);
     }
 }
 
 #[test]
 fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed() {
-    let mut scene = Scene::of(Cluster::mailing());
-    scene.settle();
-    let posts = |scene: &Scene| scene.cluster.world.views.mail.outbox.queue(Channel::Webhook).waiting().len();
-    let before = posts(&scene);
+    let mut fixture = Fixture::of(Cluster::mailing());
+    fixture.settle();
+    let posts = |fixture: &Fixture| fixture.cluster.world.views.mail.outbox.queue(Channel::Webhook).waiting().len();
+    let before = posts(&fixture);
     let trouble = "blocks have no effect at 10.1.0.7:5060".to_owned();
     let danger = Danger { host: TWO, kind: AlertKind::Unprotected, trouble, remedy: String::new() };
-    scene.status().dangers.push(danger);
-    scene.look();
-    assert!(scene.recorded(AlertKind::Unprotected).is_some());
-    assert_eq!(posts(&scene), before + 1);
+    fixture.status().dangers.push(danger);
+    fixture.look();
+    assert!(fixture.recorded(AlertKind::Unprotected).is_some());
+    assert_eq!(posts(&fixture), before + 1);
 }
 
 #[test]
 fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
-    let mut scene = Scene::of(Cluster::mailing());
+    let mut fixture = Fixture::of(Cluster::mailing());
     let server = || "mail.example.net".to_owned();
-    let reach = |scene: &Scene| {
-        let reach = AlertReach::of(scene.shown());
-        (reach.accepted_at.is_some(), reach.waiting != 0, scene.listed(AlertKind::MessagesFailed).is_some())
+    let reach = |fixture: &Fixture| {
+        let reach = AlertReach::of(fixture.shown());
+        (reach.accepted_at.is_some(), reach.waiting != 0, fixture.listed(AlertKind::MessagesFailed).is_some())
     };
-    scene.submit(ONE, MailTested { server: server() });
-    assert_eq!(reach(&scene), (true, false, false));
-    scene.submit(ONE, MailTestRefused { server: server() });
-    assert_eq!(reach(&scene), (false, false, false));
-    scene.submit(ONE, MailTested { server: server() });
-    scene.cluster.lose(THREE);
-    scene.look();
-    assert_eq!(reach(&scene), (true, false, false), "a mail that is not tried yet is no trouble");
+    fixture.submit(ONE, MailTested { server: server() });
+    assert_eq!(reach(&fixture), (true, false, false));
+    fixture.submit(ONE, MailTestRefused { server: server() });
+    assert_eq!(reach(&fixture), (false, false, false));
+    fixture.submit(ONE, MailTested { server: server() });
+    fixture.cluster.lose(THREE);
+    fixture.look();
+    assert_eq!(reach(&fixture), (true, false, false), "a mail that is not tried yet is no trouble");
 
-    let message = scene.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
+    let message = fixture.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
     let attempt = Attempt { message, number: 1, host: ONE };
     let reason = Text::new(b"connection refused");
-    scene.submit(ONE, MessageClaimed { attempt });
-    scene.submit(ONE, MessageFailed { attempt, scope: FailureScope::Server, reason });
-    assert_eq!(reach(&scene), (false, true, true));
-    scene.cluster.world.pass(60);
+    fixture.submit(ONE, MessageClaimed { attempt });
+    fixture.submit(ONE, MessageFailed { attempt, scope: FailureScope::Server, reason });
+    assert_eq!(reach(&fixture), (false, true, true));
+    fixture.cluster.world.pass(60);
     let attempt = Attempt { number: 2, ..attempt };
-    scene.submit(ONE, MessageClaimed { attempt });
-    scene.submit(ONE, MessageSent { attempt });
-    assert_eq!(reach(&scene), (true, false, false));
+    fixture.submit(ONE, MessageClaimed { attempt });
+    fixture.submit(ONE, MessageSent { attempt });
+    assert_eq!(reach(&fixture), (true, false, false));
 }
 
 #[test]
@@ -192,13 +192,13 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     let by_hand = Schedule { name: "by-hand".to_owned(), ..only(manual) };
     cluster.grant(replication(by_hand, true, FailoverMode::Manual, None));
     cluster.run("by-hand");
-    let mut scene = Scene::of(cluster);
-    scene.cluster.create(NewVps { host: Some(ONE), ..new("bare") });
-    scene.cluster.lose(ONE);
-    scene.look();
+    let mut fixture = Fixture::of(cluster);
+    fixture.cluster.create(NewVps { host: Some(ONE), ..new("bare") });
+    fixture.cluster.lose(ONE);
+    fixture.look();
 
-    let alert = scene.recorded(AlertKind::HostInactive).unwrap();
-    let servers = affected(scene.shown(), &alert, true);
+    let alert = fixture.recorded(AlertKind::HostInactive).unwrap();
+    let servers = affected(fixture.shown(), &alert, true);
     // Entries of one moment are nanoseconds apart, so ages are rounded.
     let seconds = |row: &Affected<'_>| row.point_age.map(|age| age.as_secs_f64().round());
     let outcomes = servers.iter().map(|row| (row.server.name.as_str(), row.outcome.unwrap(), seconds(row)));
@@ -215,16 +215,16 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         headline(&alert, &servers),
         "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no replica"
     );
-    assert_eq!(headline(&alert, &affected(scene.shown(), &alert, false)), "host1 does not answer");
+    assert_eq!(headline(&alert, &affected(fixture.shown(), &alert, false)), "host1 does not answer");
 
-    scene.cluster.fail_over();
-    let servers = affected(scene.shown(), &alert, true);
+    fixture.cluster.fail_over();
+    let servers = affected(fixture.shown(), &alert, true);
     assert_eq!(servers[0].outcome, Some(FailoverOutcome::HasLeft(TWO)));
 }
 
 #[test]
 fn the_warning_of_a_limit_begins_at_90_percent_and_ends_below_85() {
-    let mut scene = Scene::new();
+    let mut fixture = Fixture::new();
     for (percent, expected) in [
         (89, [false, false]),
         (90, [true, false]),
@@ -234,21 +234,21 @@ fn the_warning_of_a_limit_begins_at_90_percent_and_ends_below_85() {
         (84, [false, false]),
         (89, [false, false]),
     ] {
-        scene.server().gauges.processes = filled(percent);
-        scene.settle();
+        fixture.server().gauges.processes = filled(percent);
+        fixture.settle();
         let kinds = [AlertKind::ProcessesNearLimit, AlertKind::ProcessesAtLimit];
-        assert_eq!(kinds.map(|kind| scene.recorded(kind).is_some()), expected, "{percent}");
+        assert_eq!(kinds.map(|kind| fixture.recorded(kind).is_some()), expected, "{percent}");
     }
 }
 
 #[test]
 fn a_person_gives_up_the_images_in_a_ceph_that_is_gone() {
-    let mut scene = Scene::new();
-    scene.cluster = Cluster::with_an_orphan();
-    scene.settle();
-    dismiss(&mut scene, AlertKind::CephOrphans).unwrap();
-    scene.settle();
-    let state = scene.cluster.state();
-    assert_eq!(scene.listed(AlertKind::CephOrphans), None);
-    assert_eq!((state.labelled(scene.cluster.pbx, "before"), state.leftovers().count()), (None, 0));
+    let mut fixture = Fixture::new();
+    fixture.cluster = Cluster::with_an_orphan();
+    fixture.settle();
+    dismiss(&mut fixture, AlertKind::CephOrphans).unwrap();
+    fixture.settle();
+    let state = fixture.cluster.state();
+    assert_eq!(fixture.listed(AlertKind::CephOrphans), None);
+    assert_eq!((state.labelled(fixture.cluster.pbx, "before"), state.leftovers().count()), (None, 0));
 }

@@ -24,7 +24,7 @@ const USUAL_GAPS: [AlertKind; 4] = [
     AlertKind::WouldNotSurvive,
 ];
 
-pub(super) struct Scene {
+pub(super) struct Fixture {
     /// Whether it looks at [`USUAL_GAPS`], too.
     pub(super) sees_gaps: bool,
     pub(super) cluster: Cluster,
@@ -35,7 +35,7 @@ pub(super) struct Scene {
     own: Tracker,
 }
 
-impl Scene {
+impl Fixture {
     pub(super) fn new() -> Self {
         Self::of(Cluster::new())
     }
@@ -53,10 +53,10 @@ impl Scene {
         let pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
         let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
-        let mut scene = Self { sees_gaps: false, cluster, view, facts, leaders, own };
-        scene.settle();
-        assert_eq!((recorded(&scene.cluster.world.views), scene.list()), (vec![], vec![]));
-        scene
+        let mut fixture = Self { sees_gaps: false, cluster, view, facts, leaders, own };
+        fixture.settle();
+        assert_eq!((recorded(&fixture.cluster.world.views), fixture.list()), (vec![], vec![]));
+        fixture
     }
 
     /// From now on another host looks, and it has seen nothing yet.
