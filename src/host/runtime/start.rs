@@ -41,7 +41,7 @@ use super::compute::points::{LostSnapshotCheckTask, SnapshotSizeTask};
 use super::compute::reconciler::ReconcilerTask;
 use super::compute::routing::RoutingTask;
 use super::compute::sip_reports::SipReportTask;
-use super::compute::sites::{SiteDesk, SiteTask};
+use super::compute::sites::{SiteHandler, SiteTask};
 use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::test_calls::TestCallTask;
@@ -79,7 +79,7 @@ use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
 use super::peers::paths::PathKeeper;
-use super::peers::stopgap::{Desk, Stopgap};
+use super::peers::stopgap::{EnrolmentHandler, Stopgap};
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
 use super::secrets::upkeep::SecretKeyTask;
@@ -166,7 +166,7 @@ impl Host {
         let services = startup.start_services(&orders);
         let transport = startup.start_transport(peers, instance, &services, &orders)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
-        let (durable, (desk, checkpoint_orders)) = (writer.durable_commit(), checkpoints::channel());
+        let (durable, (checkpoint_handle, checkpoint_orders)) = (writer.durable_commit(), checkpoints::channel());
         let outlets = Outlets {
             writer,
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
@@ -178,7 +178,7 @@ impl Host {
             tokio: tokio.handle().clone(),
         };
         let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
-        checkpoints::start(desk, workshop)?;
+        checkpoints::start(checkpoint_handle, workshop)?;
         let driver = driver::start(node, messages, outlets)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);
@@ -317,13 +317,13 @@ impl Startup<'_> {
             build: env!("CARGO_PKG_VERSION").to_owned(),
             services: Services {
                 bulk: Some(Arc::new(source)),
-                join_handler: Some(Arc::new(Desk {
+                join_handler: Some(Arc::new(EnrolmentHandler {
                     enrolment: Arc::clone(&services.enrolment),
                     stopgap: Stopgap { host: host(), ca_key: ca_key.clone() },
                 })),
                 paths: Arc::clone(&self.host.paths),
                 datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),
-                pairings: Some(Arc::new(SiteDesk::new(
+                pairings: Some(Arc::new(SiteHandler::new(
                     Arc::clone(&services.engines),
                     Arc::clone(&services.files),
                 ))),

@@ -1,10 +1,10 @@
 //! The connections between a source and its site. docs/internals/transfers.md has the protocol.
 
-mod desk;
+mod handler;
 mod invitation;
 mod source;
 mod task;
 pub(super) mod wire;
 
-pub(crate) use self::desk::SiteDesk;
+pub(crate) use self::handler::SiteHandler;
 pub(crate) use self::task::SiteTask;

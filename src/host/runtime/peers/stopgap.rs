@@ -64,12 +64,12 @@ impl Stopgap {
 }
 
 /// The desk on the peers' port, with stopgaps for members that have no key of the authority.
-pub(crate) struct Desk {
+pub(crate) struct EnrolmentHandler {
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) stopgap: Stopgap,
 }
 
-impl JoinHandler for Desk {
+impl JoinHandler for EnrolmentHandler {
     fn join(&self, request: JoinRequest) -> Answer<'_> {
         self.enrolment.join(request)
     }

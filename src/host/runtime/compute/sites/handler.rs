@@ -46,7 +46,7 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_FAILBACKS: usize = 3_000;
 
 /// Serves the clusters that send their copies here.
-pub(crate) struct SiteDesk {
+pub(crate) struct SiteHandler {
     engines: Arc<EngineHost>,
     files: Arc<SharedFiles>,
     /// The places for the connections of each source.
@@ -60,7 +60,7 @@ struct WantedSnapshot {
     is_last: bool,
 }
 
-impl PairingHandler for SiteDesk {
+impl PairingHandler for SiteHandler {
     fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
         let is_open =
             |site: &Site| site.pin.is_some() || site.policy().is_some_and(|policy| policy.invitation.is_some());
@@ -85,9 +85,9 @@ impl PairingHandler for SiteDesk {
                 serving.await.unwrap_or_else(|_| Err(lost("the request took too long")))
             };
             match served {
-                Ok(Sequel::Nothing) => {}
-                Ok(sequel) => tokio::select! {
-                    () = self.transfer(&site, sequel, stream) => {}
+                Ok(FollowUp::Nothing) => {}
+                Ok(follow_up) => tokio::select! {
+                    () = self.transfer(&site, follow_up, stream) => {}
                     () = self.until_unpaired(visitor) => {}
                 },
                 Err(problem) => {
@@ -100,7 +100,7 @@ impl PairingHandler for SiteDesk {
 }
 
 /// What follows the answer on a connection. It holds the connection's place.
-enum Sequel {
+enum FollowUp {
     Nothing,
     Receive(Box<Offer>, Place),
     Send(TransferRequest, Place),
@@ -117,7 +117,7 @@ struct Offer {
     keep: u16,
 }
 
-impl SiteDesk {
+impl SiteHandler {
     pub(crate) fn new(engines: Arc<EngineHost>, files: Arc<SharedFiles>) -> Self {
         Self { engines, files, places: Mutex::default() }
     }
@@ -144,7 +144,7 @@ impl SiteDesk {
         site: &Site,
         visitor: PairingClient,
         stream: &mut RawStream,
-    ) -> Result<Sequel, Problem> {
+    ) -> Result<FollowUp, Problem> {
         let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {
             return Err(Problem::new(ProblemCode::Invalid, "it is not paired with this cluster"));
         };
@@ -152,15 +152,15 @@ impl SiteDesk {
         self.engines
             .report_remote(RemoteReport::Paired { site: site.name.clone(), secret_hash, pin })
             .await?;
-        wire::send(stream, &()).await.map(|()| Sequel::Nothing)
+        wire::send(stream, &()).await.map(|()| FollowUp::Nothing)
     }
 
-    async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<Sequel, Problem> {
+    async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<FollowUp, Problem> {
         let place = self.take_place(site)?;
         let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
         let request = reading.await.map_err(|_| lost("the request took too long"))???;
-        let sequel = match request {
-            SiteRequest::Pair(_) => Sequel::Nothing,
+        let follow_up = match request {
+            SiteRequest::Pair(_) => FollowUp::Nothing,
             SiteRequest::Status { open, done } => {
                 return answer(stream, &self.status(site, &open, &done).await?).await;
             }
@@ -172,28 +172,28 @@ impl SiteDesk {
                 return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
             }
             SiteRequest::Copy { manifest, store, keep } => {
-                Sequel::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), place)
+                FollowUp::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), place)
             }
-            SiteRequest::Return { vps, point, is_last } => Sequel::Send(
+            SiteRequest::Return { vps, point, is_last } => FollowUp::Send(
                 self.take_snapshot(site, WantedSnapshot { vps: site.other_id(vps), point, is_last }, stream)
                     .await?,
                 place,
             ),
-            SiteRequest::Measure => Sequel::Measure(place),
+            SiteRequest::Measure => FollowUp::Measure(place),
         };
-        wire::send(stream, &()).await.map(|()| sequel)
+        wire::send(stream, &()).await.map(|()| follow_up)
     }
 
-    async fn transfer(&self, site: &Site, sequel: Sequel, stream: RawStream) {
+    async fn transfer(&self, site: &Site, follow_up: FollowUp, stream: RawStream) {
         let client = &self.engines.client;
-        let result = match sequel {
-            Sequel::Nothing => Ok(()),
-            Sequel::Receive(offer, _place) => {
+        let result = match follow_up {
+            FollowUp::Nothing => Ok(()),
+            FollowUp::Receive(offer, _place) => {
                 let keep = |arrival| self.keep_point(site, &offer, arrival);
                 streams::receive_admitted(client, stream, offer.admission.clone(), keep).await.map(drop)
             }
-            Sequel::Send(request, _place) => streams::send(client, stream, &request, |_| {}).await.map(drop),
-            Sequel::Measure(_place) => {
+            FollowUp::Send(request, _place) => streams::send(client, stream, &request, |_| {}).await.map(drop),
+            FollowUp::Measure(_place) => {
                 let refuse =
                     |_: &_| async { Err(Problem::new(ProblemCode::Invalid, "no snapshot was offered")) };
                 streams::receive(client, stream, refuse).await
@@ -400,8 +400,8 @@ impl SiteDesk {
     }
 }
 
-async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Result<Sequel, Problem> {
-    wire::send(stream, message).await.map(|()| Sequel::Nothing)
+async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Result<FollowUp, Problem> {
+    wire::send(stream, message).await.map(|()| FollowUp::Nothing)
 }
 
 /// A transfer into this pool or out of it, as this host's engine service knows it.
