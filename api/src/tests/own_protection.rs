@@ -209,19 +209,19 @@ async fn a_server_takes_its_copies_to_another_partition_and_leaves_its_attacks()
     let (host, customer) = start().await;
     guess(&host, OFFICE, "bank1");
     host.world.advance(Duration::from_secs(1));
-    let (heir, moved) = (host.user("al@shop.net", "viewer", &["shop"]).await, json!({ "partition": "shop" }));
+    let (successor, moved) = (host.user("al@shop.net", "viewer", &["shop"]).await, json!({ "partition": "shop" }));
     assert!(customer.patch("/api/v1/vps/bank1", &moved).await.status.is_client_error());
     host.local().patch("/api/v1/vps/bank1", &moved).await.ok();
     for (list, totals) in [("vps", [0, 1]), ("backups", [0, 1]), ("attacks", [0, 0])] {
         let path = format!("/api/v1/{list}");
         assert_eq!(
-            [&customer.get(&path).await.ok()["total"], &heir.get(&path).await.ok()["total"]],
+            [&customer.get(&path).await.ok()["total"], &successor.get(&path).await.ok()["total"]],
             totals,
             "{list}"
         );
     }
     guess(&host, STRANGER, "bank1");
-    assert_eq!(heir.get("/api/v1/attacks").await.ok()["total"], 1);
+    assert_eq!(successor.get("/api/v1/attacks").await.ok()["total"], 1);
 }
 
 #[tokio::test]

@@ -86,14 +86,14 @@ async fn a_new_partition_sees_no_task_of_a_removed_one_of_its_name() {
     work(&host);
     local.delete("/api/v1/partitions/shop").await.ok();
     local.post("/api/v1/partitions", &json!({ "name": "shop" })).await.ok();
-    let heir = host.user("new@a.net", "viewer", &["shop", "system"]).await;
+    let successor = host.user("new@a.net", "viewer", &["shop", "system"]).await;
     for list in ["vps-tasks", "log?per=200"] {
         let path = format!("/api/v1/{list}");
         assert!(local.get(&path).await.body.contains("secret"), "{list}");
-        assert!(!heir.get(&path).await.ok().to_string().contains("secret"), "{list}");
+        assert!(!successor.get(&path).await.ok().to_string().contains("secret"), "{list}");
     }
     let task = format!("/api/v1/vps-tasks/{}", made["task"].as_str().unwrap());
-    assert_eq!([heir.get(&task).await.status, local.get(&task).await.status], [404, 200]);
+    assert_eq!([successor.get(&task).await.status, local.get(&task).await.status], [404, 200]);
 }
 
 /// The golden files have every kind of event, and many of them are about the customer `city-bank`.

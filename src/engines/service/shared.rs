@@ -1,6 +1,6 @@
 //! Serves the requests about shared pools, and looks after the images that this host has.
 
-mod inheritance;
+mod orphans;
 mod naming;
 
 use std::collections::BTreeMap;

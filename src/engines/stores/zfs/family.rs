@@ -193,7 +193,7 @@ impl ServerDatasets {
         let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
-        let heirs = idle().filter_map(|line| {
+        let promotable = idle().filter_map(|line| {
             let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
             self.clones_of(self.last_snapshot_of(&line.name)?).find(is_needed)
         });
@@ -205,7 +205,7 @@ impl ServerDatasets {
         let doomed = waste.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
         doomed
             .map(|name| CleanupStep::Destroy(name.clone()))
-            .chain(heirs.map(|line| CleanupStep::Promote(line.name.clone())))
+            .chain(promotable.map(|line| CleanupStep::Promote(line.name.clone())))
             .chain(spent.map(|line| CleanupStep::Empty(line.name.clone())))
     }
 

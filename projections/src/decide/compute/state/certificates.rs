@@ -358,15 +358,15 @@ impl Compute {
         if names.is_empty() {
             return;
         }
-        let is_heir = |vps: &&Vps| {
+        let is_successor = |vps: &&Vps| {
             vps.history.ancestor == ancestor
                 && vps.profile.partition == deleted.partition
                 && !vps.profile.nics.is_empty()
         };
-        let heir = self.servers().filter(is_heir).max_by_key(|vps| vps.created_at).map(|vps| vps.id);
-        if let Some(heir) = heir.filter(|id| self.certificate_of(*id).is_none()) {
-            self.change_reachability(heir, |own| own.names = names);
-            self.certificates.all.insert(Owner::Server(heir), CertificateRecord::default());
+        let successor = self.servers().filter(is_successor).max_by_key(|vps| vps.created_at).map(|vps| vps.id);
+        if let Some(successor) = successor.filter(|id| self.certificate_of(*id).is_none()) {
+            self.change_reachability(successor, |own| own.names = names);
+            self.certificates.all.insert(Owner::Server(successor), CertificateRecord::default());
         }
     }
 

@@ -45,8 +45,8 @@ pub(crate) fn export(
         let (addresses, left) = {
             let compute = &host.views().compute;
             let Some(vps) = compute.vps(*id) else { continue };
-            let is_heir = vps.place.host != host.identity.host && vps.former_place.is_none();
-            (addresses_of(vps), is_heir.then(|| lock(knowledge).left_to(compute, vps)).flatten())
+            let may_inherit = vps.place.host != host.identity.host && vps.former_place.is_none();
+            (addresses_of(vps), may_inherit.then(|| lock(knowledge).left_to(compute, vps)).flatten())
         };
         let bytes =
             left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
