@@ -8,4 +8,4 @@ pub(crate) mod donors;
 pub(crate) mod enrolment;
 pub(crate) mod file_sync;
 pub(crate) mod paths;
-pub(crate) mod stopgap;
+pub(crate) mod temporary_signer;

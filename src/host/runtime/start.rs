@@ -79,7 +79,7 @@ use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
 use super::peers::paths::PathKeeper;
-use super::peers::stopgap::{EnrolmentHandler, Stopgap};
+use super::peers::temporary_signer::{EnrolmentHandler, TemporarySigner};
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
 use super::secrets::upkeep::SecretKeyTask;
@@ -319,7 +319,7 @@ impl Startup<'_> {
                 bulk: Some(Arc::new(source)),
                 join_handler: Some(Arc::new(EnrolmentHandler {
                     enrolment: Arc::clone(&services.enrolment),
-                    stopgap: Stopgap { host: host(), ca_key: ca_key.clone() },
+                    temporary_signer: TemporarySigner { host: host(), ca_key: ca_key.clone() },
                 })),
                 paths: Arc::clone(&self.host.paths),
                 datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),

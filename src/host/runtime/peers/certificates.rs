@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
-use super::stopgap::Stopgap;
+use super::temporary_signer::TemporarySigner;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::Certificates;
@@ -136,10 +136,10 @@ impl CertificateTask {
             return Ok(LOOK_EVERY);
         }
         let key = HostKey::generate()?;
-        let stopgap = Stopgap { host: Arc::clone(&self.host), ca_key: self.ca_key.clone() };
+        let temporary_signer = TemporarySigner { host: Arc::clone(&self.host), ca_key: self.ca_key.clone() };
         let was_out_of_date = self.is_out_of_date();
-        let (cert_pem, ca_pem) = match was_out_of_date && stopgap.may_sign() {
-            true => stopgap.sign(self.host.identity.host, &key.public_key())?,
+        let (cert_pem, ca_pem) = match was_out_of_date && temporary_signer.may_sign() {
+            true => temporary_signer.sign(self.host.identity.host, &key.public_key())?,
             false => self.next_certificate(&tls, &key).await?,
         };
         // The leader may have applied more of the log than this host.

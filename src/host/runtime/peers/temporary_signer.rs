@@ -21,12 +21,12 @@ use crate::runtime::handle::HostHandle;
 /// A stopgap is valid as far back as ahead, since a wrong clock may be why it is needed.
 const DATED_BACK: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
-pub(crate) struct Stopgap {
+pub(crate) struct TemporarySigner {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) ca_key: KeyFile,
 }
 
-impl Stopgap {
+impl TemporarySigner {
     /// Whether nobody leads, and this host has the key of an authority that it trusts.
     pub(crate) fn may_sign(&self) -> bool {
         let is_trusted = |hash| self.host.state.certificates.borrow().trusted.contains(&hash);
@@ -66,7 +66,7 @@ impl Stopgap {
 /// The desk on the peers' port, with stopgaps for members that have no key of the authority.
 pub(crate) struct EnrolmentHandler {
     pub(crate) enrolment: Arc<EnrolmentService>,
-    pub(crate) stopgap: Stopgap,
+    pub(crate) temporary_signer: TemporarySigner,
 }
 
 impl JoinHandler for EnrolmentHandler {
@@ -79,10 +79,10 @@ impl JoinHandler for EnrolmentHandler {
     }
 
     fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
-        if !self.stopgap.may_sign() {
+        if !self.temporary_signer.may_sign() {
             return self.renew(host, public_key);
         }
-        Box::pin(std::future::ready(match self.stopgap.sign(host, &public_key) {
+        Box::pin(std::future::ready(match self.temporary_signer.sign(host, &public_key) {
             Ok((certificate_pem, ca_pem)) => {
                 Certified::Issued { certificate_pem, ca_pem, details: Bytes::new() }
             }
