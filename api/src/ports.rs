@@ -10,7 +10,7 @@ mod cluster;
 mod commands;
 mod delivery;
 mod engines;
-mod figures;
+mod resource_metrics;
 mod health;
 mod license;
 mod machine;
@@ -46,7 +46,7 @@ pub use self::engines::{
     CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, TEST_ACCOUNT_PASSWORD, UPDATE_COMMAND,
     UPDATE_OUTPUT,
 };
-pub use self::figures::{Figures, HistoryStep, LatestFigures};
+pub use self::resource_metrics::{ResourceMetrics, HistoryStep, LatestMetrics};
 pub use self::health::{
     CallAnswer, CallQuery, CallQuestion, Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth,
 };
@@ -206,7 +206,7 @@ pub struct Ports {
     /// Whether servers answer, and their phones.
     pub health: Arc<dyn Health>,
     /// The histories of servers, and the load of hosts.
-    pub figures: Arc<dyn Figures>,
+    pub resource_metrics: Arc<dyn ResourceMetrics>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,
 }

@@ -112,7 +112,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
     let is_proven = |(_, found): &Verdict| {
         matches!(found.cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers))
     };
-    let on_the_way = |trace: &Trace<'_>| (side(call, trace.leg), figures(call, Code::LostOnTheWay, trace));
+    let on_the_way = |trace: &Trace<'_>| (side(call, trace.leg), finding_with_stats(call, Code::LostOnTheWay, trace));
     (inside.clone().filter(is_proven))
         .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
         .or(inside)
@@ -135,7 +135,7 @@ fn trace<'a>(call: &'a Call, (index, leg): (usize, &'a Leg), is_inbound: bool) -
     Trace { origin, index, leg, worst }
 }
 
-fn figures(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<'_>) -> CallFinding {
+fn finding_with_stats(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<'_>) -> CallFinding {
     let timeline =
         if *origin == Origin::BeforeArrival { &leg.leg_audio.arriving } else { &leg.leg_audio.leaving };
     CallFinding {
@@ -157,7 +157,7 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict 
     } else {
         (side(call, worst.leg), Code::ArrivesBad)
     };
-    (blame, figures(call, code, worst))
+    (blame, finding_with_stats(call, code, worst))
 }
 
 fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
@@ -167,11 +167,11 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers));
     if (may_have_other_source && !is_proven) || (is_alone && call.pressure.is_none()) {
-        return (Blame::Unknown, figures(call, Code::LeavesBad, trace));
+        return (Blame::Unknown, finding_with_stats(call, Code::LeavesBad, trace));
     }
     (
         Blame::Server,
-        CallFinding { cause, amount: amount.unwrap_or(0), ..figures(call, Code::LeavesWorse, trace) },
+        CallFinding { cause, amount: amount.unwrap_or(0), ..finding_with_stats(call, Code::LeavesWorse, trace) },
     )
 }
 

@@ -224,11 +224,11 @@ impl Call {
         }));
         let failure = failure::find(self, ended_by.as_ref(), now);
         let state = self.state(first, failure.as_ref(), now.is_none());
-        let figures = |figure: fn(&AudioStream) -> Option<f64>| {
+        let values = |value: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
             // A few packets before a change of the source say nothing about the call.
             let enough = streams().map(|stream| stream.packets).max().unwrap_or(0).min(100) / 4;
-            streams().filter(move |stream| enough <= stream.packets).filter_map(figure)
+            streams().filter(move |stream| enough <= stream.packets).filter_map(value)
         };
         let (blame, finding) = blame::find(self).unzip();
         let one_way = finding.as_ref().is_some_and(|own| is_one_way(&own.code));
@@ -253,8 +253,8 @@ impl Call {
             trunk: carrier.map(trunk),
             joined_by_guess: self.is_guess(),
             mos,
-            loss_percent: figures(|stream| Some(stream.loss_percent)).reduce(f64::max),
-            jitter_ms: figures(|stream| stream.jitter_ms).reduce(f64::max),
+            loss_percent: values(|stream| Some(stream.loss_percent)).reduce(f64::max),
+            jitter_ms: values(|stream| stream.jitter_ms).reduce(f64::max),
             one_way,
             blame,
             finding,

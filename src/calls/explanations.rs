@@ -121,7 +121,7 @@ fn peer(leg: &CallLeg) -> String {
 
 fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
     let CallFinding { code, loss_percent, jitter_ms, cause, amount, .. } = found;
-    let (peer, figures) = (peer(leg), format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter"));
+    let (peer, numbers) = (peer(leg), format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter"));
     let [from, until] =
         [found.from_second, found.until_second].map(|own| format!("{}:{:02}", own / 60, own % 60));
     let when = format!("from {from} to {until}");
@@ -140,22 +140,22 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
     };
     let undecided = "The evidence does not decide";
     match code {
-        Code::ArrivesBad => format!("{side}: {when}, audio from {peer} arrived with {figures}."),
+        Code::ArrivesBad => format!("{side}: {when}, audio from {peer} arrived with {numbers}."),
         Code::ManyArriveBad => format!(
-            "The uplink: {when}, audio from {peer} arrived with {figures}, while that of most other peers was bad too."
+            "The uplink: {when}, audio from {peer} arrived with {numbers}, while that of most other peers was bad too."
         ),
         Code::BothArriveBad => {
-            format!("{undecided}: audio arrived bad from both ends; {when}, that of {peer} had {figures}.")
+            format!("{undecided}: audio arrived bad from both ends; {when}, that of {peer} had {numbers}.")
         }
         Code::LeavesWorse => {
             format!(
-                "The server: {when}, audio for {peer} left worse than it had arrived, with {figures}; {cause}."
+                "The server: {when}, audio for {peer} left worse than it had arrived, with {numbers}; {cause}."
             )
         }
         Code::LeavesBad => {
-            format!("{undecided}: {when}, audio for {peer} had {figures}, and its source was not seen.")
+            format!("{undecided}: {when}, audio for {peer} had {numbers}, and its source was not seen.")
         }
-        Code::LostOnTheWay => format!("{side}: {when}, audio left well, and {peer} reported {figures}."),
+        Code::LostOnTheWay => format!("{side}: {when}, audio left well, and {peer} reported {numbers}."),
         Code::PeerSilent => {
             format!("{side}: one-way audio {when}, as none arrived from {peer}; look at NAT and firewalls.")
         }

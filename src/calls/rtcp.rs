@@ -31,7 +31,7 @@ pub(crate) struct Report {
     pub(crate) receives_audio: Option<bool>,
     /// The loss in percent and the jitter in milliseconds, unless they are encrypted, or are
     /// about a stream that has stopped.
-    pub(crate) figures: Option<(f64, f64)>,
+    pub(crate) loss_and_jitter: Option<(f64, f64)>,
     /// All packets that it has sent so far, if it says so.
     pub(crate) packets: Option<u32>,
 }
@@ -70,7 +70,7 @@ impl Reports {
         let (is_sender, has_block) = (kind(head) == SENDER_REPORT, head.words[0] >> 24 & 0x1f != 0);
         let mut report = Report {
             receives_audio: has_block.then_some(true),
-            figures: None,
+            loss_and_jitter: None,
             packets: is_sender.then_some(head.words[5]),
         };
         if let Some(&[ssrc, loss, highest, jitter, echo, waited, ..]) =
@@ -82,7 +82,7 @@ impl Reports {
             // Without a new packet, a peer repeats its last figures or makes some up.
             if has_advanced {
                 let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
-                report.figures = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
+                report.loss_and_jitter = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
                 self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
             }
             let left = self.awaited.iter().find(|(time, _)| *time == echo && echo != 0);

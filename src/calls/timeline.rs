@@ -211,7 +211,7 @@ impl Timeline {
         self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).degradation_in(time)
     }
 
-    fn take_report(&mut self, Report { receives_audio: hears, figures, .. }: Report, now: Timestamp) {
+    fn take_report(&mut self, Report { receives_audio: hears, loss_and_jitter, .. }: Report, now: Timestamp) {
         let Some(hears) = hears else { return };
         let last = self.reported.replace((now, self.packets));
         let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
@@ -226,22 +226,22 @@ impl Timeline {
         if !hears && last.is_some() {
             self.mark((from, now), State::Unheard);
         }
-        let Some(figures) = figures else { return };
-        remember(&mut self.reports, ((from, now), figures));
+        let Some(loss_and_jitter) = loss_and_jitter else { return };
+        remember(&mut self.reports, ((from, now), loss_and_jitter));
         let time: Duration = self.reports.iter().map(|((from, until), _)| until.since(*from)).sum();
-        let mean = |figure: fn(&(f64, f64)) -> f64| {
-            self.reports.iter().map(|(_, own)| figure(own)).sum::<f64>() / self.reports.len() as f64
+        let mean = |value: fn(&(f64, f64)) -> f64| {
+            self.reports.iter().map(|(_, own)| value(own)).sum::<f64>() / self.reports.len() as f64
         };
         let degradation_of =
             |(lost_percent, jitter_ms), weight| Degradation { lost_percent, jitter_ms, weight, ..Degradation::default() };
         let degradation = degradation_of((mean(|own| own.0), mean(|own| own.1)), time.div_duration_f64(STRETCH).min(1.0));
-        let is_impaired = |figures| IMPAIRED_PERCENT <= degradation_of(figures, 1.0).percent();
-        let first = self.reports.iter().find(|(_, figures)| is_impaired(*figures));
+        let is_impaired = |loss_and_jitter| IMPAIRED_PERCENT <= degradation_of(loss_and_jitter, 1.0).percent();
+        let first = self.reports.iter().find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
         if self.worst_reported.degradation.percent() < degradation.percent() {
             self.worst_reported = Worst { degradation, span, source: None };
         }
-        if is_impaired(figures) && self.grade.is_bad(degradation, 0.0) {
+        if is_impaired(loss_and_jitter) && self.grade.is_bad(degradation, 0.0) {
             self.mark(span, State::Bad);
         }
     }

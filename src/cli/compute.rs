@@ -16,7 +16,7 @@ pub mod deleted;
 pub mod drain;
 mod exec;
 mod failover;
-pub mod figures;
+pub mod metrics;
 mod forwards;
 mod health;
 pub mod host_usage;

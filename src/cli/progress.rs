@@ -60,9 +60,9 @@ impl Progress {
             state.set_pos(extent.done);
             state.set_len(extent.total().unwrap_or_default());
         });
-        let figures = extent.describe(self.unit, bar.per_sec() as u64, bar.eta());
+        let numbers = extent.describe(self.unit, bar.per_sec() as u64, bar.eta());
         if !self.has_terminal {
-            let _ = writeln!(io::stderr(), "{what}: {figures}");
+            let _ = writeln!(io::stderr(), "{what}: {numbers}");
             return;
         }
         if let Ok(style) = ProgressStyle::with_template(extent.total().map_or(WITHOUT_TOTAL, |_| WITH_TOTAL))
@@ -70,7 +70,7 @@ impl Progress {
             bar.set_style(style.progress_chars("#-"));
         }
         bar.set_message(what.to_owned());
-        bar.set_prefix(figures);
+        bar.set_prefix(numbers);
         if bar.is_hidden() {
             bar.set_draw_target(ProgressDrawTarget::stderr());
             bar.tick();
@@ -168,8 +168,8 @@ mod tests {
     #[test]
     fn a_bar_has_the_rate_and_the_time_left() {
         let quarter = Extent { done: 1 << 30, total: Some(4 << 30) };
-        let figures = quarter.describe(Unit::Bytes, 32 << 20, Duration::from_secs(96));
-        assert_eq!(figures, "1 GiB of 4 GiB, 32 MiB/s, 1 min 36 s left");
+        let numbers = quarter.describe(Unit::Bytes, 32 << 20, Duration::from_secs(96));
+        assert_eq!(numbers, "1 GiB of 4 GiB, 32 MiB/s, 1 min 36 s left");
         assert!(
             [WITH_TOTAL, WITHOUT_TOTAL].into_iter().all(|line| ProgressStyle::with_template(line).is_ok())
         );

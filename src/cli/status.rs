@@ -232,15 +232,15 @@ impl Facts {
         let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
         let services = servers.iter().map(|vps| &vps.service);
         let serving = services.clone().filter(|service| service.state != ServiceState::Unknown);
-        let sum = |figure: fn(&Service) -> Option<u32>, one, many| {
-            let counts = Vec::from_iter(services.clone().filter_map(figure).map(u64::from));
+        let sum = |value: fn(&Service) -> Option<u32>, one, many| {
+            let counts = Vec::from_iter(services.clone().filter_map(value).map(u64::from));
             let at_least =
-                if serving.clone().any(|service| figure(service).is_none()) { "at least " } else { "" };
+                if serving.clone().any(|service| value(service).is_none()) { "at least " } else { "" };
             (!counts.is_empty()).then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, many)))
         };
-        let figures =
+        let numbers =
             [sum(|service| service.phones, "phone", "phones"), sum(|service| service.calls, "call", "calls")];
-        states.join(", ") + &String::from_iter(figures.into_iter().flatten())
+        states.join(", ") + &String::from_iter(numbers.into_iter().flatten())
     }
 
     /// How many servers the active backup jobs cover, and how the newest run went.

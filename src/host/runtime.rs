@@ -24,7 +24,7 @@ mod cluster_view;
 mod compute;
 pub mod confinement;
 mod driver;
-mod figures;
+mod resource_metrics;
 mod firewall;
 mod handle;
 mod hangups;

@@ -69,7 +69,7 @@ fn record_a_day(file: &Path) {
         interval: Duration::from_millis(300),
         ..office_at(address, 100)
     });
-    wait_until("every phone has registered twice", || 200 <= office.figures().sum.successes);
+    wait_until("every phone has registered twice", || 200 <= office.stats().sum.successes);
     // On a busy machine the phones fill the registrar's socket, which would drop the attacks.
     assert_eq!(office.close().sum.refusals, 0);
     let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();

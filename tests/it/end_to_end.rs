@@ -177,13 +177,13 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     };
     let phones = thread_in(&cluster.network, DemoNamespace::Office, move || Office::open(options)).join().unwrap();
     wait_until("every phone has registered ten times", || {
-        let figures = phones.figures();
-        figures.registered == 100 && 1_000 <= figures.sum.successes
+        let stats = phones.stats();
+        stats.registered == 100 && 1_000 <= stats.sum.successes
     });
     assert!(!cluster.kernel_holds(DemoNamespace::Host1, office));
     assert_eq!(cluster.blocks(DemoNamespace::Host2).len(), 0);
-    let figures = phones.close();
-    assert_eq!(figures.registered, 100, "{figures:?}");
+    let stats = phones.close();
+    assert_eq!(stats.registered, 100, "{stats:?}");
     // Registered phones are exempt from country blocks, also after the host has dropped nothing for
     // a while.
     let is_at_home = || {

@@ -99,7 +99,7 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
         thread_in(network, DemoNamespace::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
             .join()
             .unwrap();
-        10 <= registrar.figures().rejected
+        10 <= registrar.stats().rejected
     });
     for place in DemoNamespace::HOSTS {
         wait_until("every kernel holds the attacker", || cluster.kernel_holds(place, attacker));

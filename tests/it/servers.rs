@@ -10,7 +10,7 @@ mod copies;
 mod customers;
 mod defaults;
 mod failover;
-mod figures;
+mod metrics;
 mod identity;
 #[path = "../../src/engines/tests/conformance/init.rs"]
 mod init;

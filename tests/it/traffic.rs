@@ -42,17 +42,17 @@ fn a_hundred_phones_register_renew_and_respond() {
     let registrar = Registrar::start(with_accounts(100), None);
     let office = Office::open(office_at(registrar.address, 100));
     wait_until("every phone has renewed twice and answered an OPTIONS", || {
-        let figures = office.figures();
-        figures.registered == 100
-            && 300 <= figures.sum.successes
-            && 100 <= figures.sum.options
-            && 100 <= figures.sum.keep_alives
+        let stats = office.stats();
+        stats.registered == 100
+            && 300 <= stats.sum.successes
+            && 100 <= stats.sum.options
+            && 100 <= stats.sum.keep_alives
     });
     assert_eq!(registrar.server.bound(), 100);
-    let figures = office.close();
-    assert_eq!((figures.registered, figures.sum.refusals, figures.sum.silences), (100, 0, 0));
+    let stats = office.close();
+    assert_eq!((stats.registered, stats.sum.refusals, stats.sum.silences), (100, 0, 0));
     // Each phone was challenged once and then reused the nonce.
-    assert_eq!((figures.sum.challenges, figures.sum.stale), (100, 0));
+    assert_eq!((stats.sum.challenges, stats.sum.stale), (100, 0));
     assert_eq!(registrar.end().0.rejected, 0);
 }
 
@@ -62,8 +62,8 @@ fn phones_ring_and_hear_each_other_and_ended_calls_make_room_for_more() {
     let calls = Calls { talk: Duration::from_millis(60), pause: Duration::ZERO, loss_percent: 0 };
     let office = Office::calling(office_at(registrar.address, 3), Some(calls));
     wait_until("more calls than the registrar carries at once have rung, and audio has passed", || {
-        let figures = office.figures();
-        16 < figures.rings && 0 < figures.heard
+        let stats = office.stats();
+        16 < stats.rings && 0 < stats.heard
     });
     assert_eq!(office.close().sum.refusals, 0);
     assert_eq!(registrar.end().0.rejected, 0);
@@ -74,10 +74,10 @@ fn phones_with_expired_nonces_register_again() {
     let options = RegistrarOptions { nonce_lifetime: Duration::from_millis(1), ..with_accounts(5) };
     let registrar = Registrar::start(options, None);
     let office = Office::open(office_at(registrar.address, 5));
-    wait_until("nonces have expired", || 20 <= office.figures().sum.stale);
+    wait_until("nonces have expired", || 20 <= office.stats().sum.stale);
     assert_eq!(office.close().sum.refusals, 0);
-    let (figures, incidents) = registrar.end();
-    assert!(20 <= figures.stale);
+    let (stats, incidents) = registrar.end();
+    assert!(20 <= stats.stale);
     assert!(incidents.iter().all(|incident| matches!(incident, Incident::Registered { .. })));
 }
 
@@ -91,10 +91,10 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
         let registrar = Registrar::start(RegistrarOptions { wrong_password, ..with_accounts(1) }, None);
         let mut words: Vec<String> = (0..20).map(|number| format!("secret{number}")).collect();
         words.push(password_of("1001"));
-        let figures = guess_at(registrar.address, manner, words);
-        assert_eq!(figures.ended, Ended::Found, "{manner:?}");
-        assert_eq!(figures.found, [format!("1001:{}", password_of("1001"))]);
-        assert_eq!((figures.rejected, figures.unanswered), (20, 0), "{manner:?}");
+        let stats = guess_at(registrar.address, manner, words);
+        assert_eq!(stats.ended, Ended::Found, "{manner:?}");
+        assert_eq!(stats.found, [format!("1001:{}", password_of("1001"))]);
+        assert_eq!((stats.rejected, stats.unanswered), (20, 0), "{manner:?}");
         let counts: Vec<(u64, u16)> = registrar
             .end()
             .1
@@ -115,8 +115,8 @@ fn a_guesser_without_a_pace_waits_only_for_responses() {
     words.push(password_of("1001"));
     let attack = AttackOptions { pace: Duration::ZERO, ..attack() };
     let options = GuessOptions { attack, ..guessing(registrar.address, Tool::Svcrack, words) };
-    let figures = guess::run(&options, &Stop::new()).unwrap();
-    assert_eq!((figures.ended, figures.rejected, figures.unanswered), (Ended::Found, 500, 0));
+    let stats = guess::run(&options, &Stop::new()).unwrap();
+    assert_eq!((stats.ended, stats.rejected, stats.unanswered), (Ended::Found, 500, 0));
 }
 
 #[test]
@@ -130,9 +130,9 @@ fn an_attacker_gives_up_without_responses() {
         wordlist: Wordlist::Numbers { first: 0, digits: 4 },
         tool: Tool::Svcrack,
     };
-    let figures = guess::run(&options, &Stop::new()).unwrap();
-    assert_eq!((figures.ended, figures.answered), (Ended::Silence, 0));
-    assert!(1 < figures.sent && figures.unanswered == figures.sent, "{figures:?}");
+    let stats = guess::run(&options, &Stop::new()).unwrap();
+    assert_eq!((stats.ended, stats.answered), (Ended::Silence, 0));
+    assert!(1 < stats.sent && stats.unanswered == stats.sent, "{stats:?}");
 }
 
 #[test]
@@ -164,9 +164,9 @@ fn a_scan_finds_the_registrar_over_ipv4_and_ipv6() {
             targets: vec![registrar.address],
             rounds: 3,
         };
-        let figures = scan::run(&options, &Stop::new()).unwrap();
-        assert_eq!((figures.sent, figures.answered), (3, 3));
-        assert_eq!(figures.found, [registrar.address.to_string()]);
+        let stats = scan::run(&options, &Stop::new()).unwrap();
+        assert_eq!((stats.sent, stats.answered), (3, 3));
+        assert_eq!(stats.found, [registrar.address.to_string()]);
     }
 }
 
@@ -184,14 +184,14 @@ fn the_tap_records_both_directions_under_documentation_addresses() {
         .address(address.ip(), "203.0.113.66".parse().unwrap());
     let tap = Tap::open(map, &files).unwrap();
     let registrar = Registrar::start_at(address, with_accounts(1), Some(tap.clone()));
-    let figures = guess_at(registrar.address, Tool::Svcrack, vec!["a".to_owned(), "b".to_owned()]);
+    let stats = guess_at(registrar.address, Tool::Svcrack, vec!["a".to_owned(), "b".to_owned()]);
     registrar.end();
 
     let bytes = fs::read(&files[0]).unwrap();
     assert_eq!(bytes, reader.join().unwrap(), "the file and the FIFO have equal content");
     assert_eq!(tap.dropped(), 0);
     let packets = records(&bytes);
-    assert_eq!(packets.len() as u64, figures.sent + figures.answered);
+    assert_eq!(packets.len() as u64, stats.sent + stats.answered);
     let attacker = Ipv4Addr::new(203, 0, 113, 66).octets();
     for (index, packet) in packets.iter().enumerate() {
         let (source, port) = (&packet[12..16], u16::from_be_bytes([packet[20], packet[21]]));
@@ -310,7 +310,7 @@ impl Registrar {
         })
     }
 
-    pub(crate) fn figures(&self) -> RegistrarStats {
+    pub(crate) fn stats(&self) -> RegistrarStats {
         self.server.stats()
     }
 
@@ -356,12 +356,12 @@ impl Office {
         let (stop, latest) = (Stop::new(), Arc::new(Mutex::new(OfficeStats::default())));
         let thread = thread::spawn({
             let (stop, latest) = (stop.clone(), Arc::clone(&latest));
-            move || office.run(&stop, |figures| *latest.lock().unwrap() = figures).unwrap()
+            move || office.run(&stop, |stats| *latest.lock().unwrap() = stats).unwrap()
         });
         Self { stop, latest, thread }
     }
 
-    pub(crate) fn figures(&self) -> OfficeStats {
+    pub(crate) fn stats(&self) -> OfficeStats {
         self.stop.ask_for_report();
         *self.latest.lock().unwrap()
     }

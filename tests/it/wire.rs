@@ -61,8 +61,8 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         };
         let guesses =
             thread_in(&network, DemoNamespace::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
-        let figures = guesses.join().unwrap();
-        assert_eq!((figures.rejected, figures.unanswered), (10, 0), "{address}");
+        let stats = guesses.join().unwrap();
+        assert_eq!((stats.rejected, stats.unanswered), (10, 0), "{address}");
         let tenth = registrar.end().1.into_iter().find_map(|incident| match incident {
             Incident::Rejected { count: 10, source, .. } => Some(source),
             Incident::Rejected { .. } | Incident::Registered { .. } => None,

@@ -17,7 +17,7 @@ struct Server<'a> {
     is_wanted: bool,
     memory_limit: u64,
     health: Option<&'a ServerHealth>,
-    figures: Option<&'a VpsFigures>,
+    metrics: Option<&'a VpsFigures>,
     /// The ages in seconds of its newest copy and its newest backup.
     copy_age: Option<u64>,
     backup_age: Option<u64>,
@@ -73,20 +73,20 @@ const GAUGES: &[Gauge] = &[
         Some(health.endings.as_ref().map_or(0, |endings| endings.count).into())
     }),
     ("palisade_vps_cpu_ratio", "A server's CPU use in the last minute; 1 is one processor.", |of| {
-        of.figures?.cpu_percent.map(ratio)
+        of.metrics?.cpu_percent.map(ratio)
     }),
     ("palisade_vps_memory_bytes", "The memory that a server uses.", |of| {
-        Some(of.figures?.memory_bytes? as f64)
+        Some(of.metrics?.memory_bytes? as f64)
     }),
     ("palisade_vps_memory_limit_bytes", "The memory that a server may use.", |of| {
         Some(of.memory_limit as f64)
     }),
-    ("palisade_vps_disk_bytes", "The data in a server's volume.", |of| Some(of.figures?.disk_bytes? as f64)),
+    ("palisade_vps_disk_bytes", "The data in a server's volume.", |of| Some(of.metrics?.disk_bytes? as f64)),
     ("palisade_vps_received_bytes_per_second", "The traffic to a server in the last minute.", |of| {
-        Some(of.figures?.received_bits_per_second? as f64 / 8.0)
+        Some(of.metrics?.received_bits_per_second? as f64 / 8.0)
     }),
     ("palisade_vps_sent_bytes_per_second", "The traffic from a server in the last minute.", |of| {
-        Some(of.figures?.sent_bits_per_second? as f64 / 8.0)
+        Some(of.metrics?.sent_bits_per_second? as f64 / 8.0)
     }),
     ("palisade_vps_copy_age_seconds", "The age of a server's newest recovery point.", |of| {
         Some(of.copy_age? as f64)
@@ -109,7 +109,7 @@ const GAUGES: &[Gauge] = &[
 
 pub(super) fn exposition(app: &App) -> String {
     let (reads, mut to) = (&app.ports.reads, Exposition::default());
-    let (this, now, latest) = (reads.cluster().this, reads.now(), app.ports.figures.latest());
+    let (this, now, latest) = (reads.cluster().this, reads.now(), app.ports.resource_metrics.latest());
     let (health, views) = ([(this, app.ports.health.own_report())], reads.views());
     let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
     let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
@@ -126,7 +126,7 @@ pub(super) fn exposition(app: &App) -> String {
             is_wanted: vps.is_on,
             memory_limit: vps.profile.memory_bytes,
             health: shown.health_of(vps).filter(|_| vps.is_on),
-            figures: latest.servers.get(&vps.id),
+            metrics: latest.servers.get(&vps.id),
             copy_age: copy.as_ref().and_then(|copy| copy.age_seconds),
             backup_age: shown.backups(vps).next_back().map(|newest| age(newest.taken_at)),
             is_copy_late: copy.map(|copy| copy.late),

@@ -13,7 +13,7 @@ pub(super) mod deleted;
 mod each_server;
 mod entering;
 pub(super) mod exec;
-pub(super) mod figures;
+pub(super) mod metrics;
 pub(super) mod files;
 pub(super) mod forwards;
 pub(super) mod host_servers;

@@ -113,7 +113,7 @@ const RESOURCES: [&[Route]; 75] = [
     compute::certificates::ROUTES,
     compute::phones::ROUTES,
     compute::calls::ROUTES,
-    compute::figures::ROUTES,
+    compute::metrics::ROUTES,
     compute::exec::ROUTES,
     compute::screen::ROUTES,
     compute::root_password::ROUTES,

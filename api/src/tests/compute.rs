@@ -22,9 +22,9 @@ use crate::ports::{Engines, GuestSession, Reads};
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
 
 /// Hosts whose figures never change.
-pub(super) struct Figures;
+pub(super) struct FixedMetrics;
 
-impl Engines for Figures {
+impl Engines for FixedMetrics {
     /// A guest that sends back its input. Its files and its output are the word `data`.
     #[expect(clippy::disallowed_methods, reason = "the guest runs beside its caller")]
     fn open_session(

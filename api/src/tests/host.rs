@@ -65,8 +65,8 @@ impl Host {
             audit: world.clone(),
             secrets: Arc::new(super::people::Drawer::default()),
             post: Arc::new(super::mail::Offline),
-            engines: Arc::new(super::compute::Figures),
-            figures: Arc::new(super::figures::Meters(Arc::clone(&world))),
+            engines: Arc::new(super::compute::FixedMetrics),
+            resource_metrics: Arc::new(super::resource_metrics::Meters(Arc::clone(&world))),
             health: Arc::new(super::alerts::Lookout(Arc::clone(&world))),
             random,
         };

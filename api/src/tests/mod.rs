@@ -18,7 +18,7 @@ mod explain;
 mod failover;
 mod feeds;
 mod fencing;
-mod figures;
+mod resource_metrics;
 mod files;
 mod geo;
 mod guarantees;

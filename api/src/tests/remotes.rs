@@ -14,7 +14,7 @@ use projections::decide::{CommandBody, Pairing, Report};
 use projections::plan::manifests::Manifests;
 use serde_json::{Value, json};
 
-use super::compute::{Figures, report, set_up, work};
+use super::compute::{FixedMetrics, report, set_up, work};
 use super::contract::check_answer;
 use super::host::{Answer, Client, Host};
 use crate::ports::{DraftInvitation, PointAtSite, Reads, Remotes, SiteInventory};
@@ -38,7 +38,7 @@ fn key() -> Sealed {
 }
 
 /// Only a site that is called `offsite` answers.
-impl Remotes for Figures {
+impl Remotes for FixedMetrics {
     fn cluster(&self) -> ClusterId {
         ClusterId::new([7; 16])
     }
@@ -129,7 +129,7 @@ pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
 pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
     let compute = &host.world.views().compute;
     let manifest: Manifest =
-        Manifests { compute, cluster: Figures.cluster() }.of_server(compute.named(name).unwrap());
+        Manifests { compute, cluster: FixedMetrics.cluster() }.of_server(compute.named(name).unwrap());
     json!(manifest)
 }
 

@@ -76,14 +76,14 @@ impl CallRecord {
             csv::push_text(text, out);
             out.push(',');
         }
-        let figures = [
+        let values = [
             self.status.map(f64::from),
             Some(self.seconds.into()),
             self.mos,
             self.loss_percent,
             self.jitter_ms,
         ];
-        out.push_str(&figures.map(|figure| figure.map(|own| own.to_string()).unwrap_or_default()).join(","));
+        out.push_str(&values.map(|value| value.map(|own| own.to_string()).unwrap_or_default()).join(","));
         out.push('\n');
     }
 }

@@ -293,7 +293,7 @@ impl ReadModels {
 
     /// The figures at `now`, with at most `latest` of the newest blocks.
     pub fn summary(&self, now: Timestamp, latest: usize) -> Summary<'_> {
-        self.summary.figures(&self.denylist, &self.attacks, now, latest)
+        self.summary.totals(&self.denylist, &self.attacks, now, latest)
     }
 
     /// The cluster's level: which kinds of events may be written.

@@ -51,15 +51,15 @@ fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
     pending_records.ended.push(bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
     store.add(&folder("acme"), &pending_records, at(60_000)).unwrap();
     let mut trend = Trend::default();
-    let figures = |trend: &mut Trend, millis| {
+    let stats = |trend: &mut Trend, millis| {
         trend.catch_up(Trend::stored(&search(&store, "acme", millis), at(millis)), at(millis));
         let whole = trend.last_hour(at(millis)).into_iter().find(|series| series.side.is_none());
         whole.map(|series| series.total()).map(|total| [total.calls, total.failed, total.bad])
     };
-    assert_eq!(figures(&mut trend, 120_000), Some([2, 1, 1]));
+    assert_eq!(stats(&mut trend, 120_000), Some([2, 1, 1]));
     trend.add(&refused().ended[0], at(130_000));
-    assert_eq!(figures(&mut trend, 140_000), Some([3, 2, 1]), "no call counts twice, and none is lost");
-    assert_eq!(figures(&mut Trend::default(), 3_700_000), None);
+    assert_eq!(stats(&mut trend, 140_000), Some([3, 2, 1]), "no call counts twice, and none is lost");
+    assert_eq!(stats(&mut Trend::default(), 3_700_000), None);
 }
 
 #[test]

@@ -4,19 +4,19 @@ use clap::Subcommand;
 
 use super::{alone, membership};
 use crate::Failure;
-use crate::compute::{List, balance, drain, figures, host_usage};
+use crate::compute::{List, balance, drain, metrics, host_usage};
 
 #[derive(Subcommand)]
 pub enum Command {
     /// List the hosts: their load, their free capacity, and what happens if one fails
     List(List),
     /// Show a host: the health of its servers, its load, its pools, and what happens if it fails
-    Show(figures::OfHost),
+    Show(metrics::OfHost),
     /// Start this host's virtual servers without quorum. This works even if Palisade itself does
     /// not run
     RunAlone(alone::Arguments),
     /// Show a host's CPUs, its memory and its five busiest processes
-    Load(figures::OfHost),
+    Load(metrics::OfHost),
     /// Exclude a host from protection: it records attacks and drops nothing
     Exclude(membership::SetMode),
     /// Protect an excluded host again
@@ -42,7 +42,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => host_usage::list(arguments),
         Command::Show(arguments) => host_usage::show(arguments),
         Command::RunAlone(arguments) => alone::run(arguments),
-        Command::Load(arguments) => figures::load(arguments),
+        Command::Load(arguments) => metrics::load(arguments),
         Command::Exclude(arguments) => membership::exclude(arguments),
         Command::Include(arguments) => membership::include(arguments),
         Command::Drain(arguments) => drain::drain(arguments),

@@ -4,7 +4,7 @@
 use api_types::compute::{HostOutlook, HostUsage, Pool};
 use engine_protocol::format_bytes;
 
-use super::figures::{OfHost, format_percent, or_unknown};
+use super::metrics::{OfHost, format_percent, or_unknown};
 use super::{List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows};
 use crate::ask::Received;
 use crate::print::plain;

@@ -67,7 +67,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let call: Received<TestCall> = send_empty(host, "POST", &path_of(name))?;
     output::merge(&call);
-    print_name_value_rows(&figures(&call));
+    print_name_value_rows(&stat_rows(&call));
     if !call.works {
         return Err(anyhow::anyhow!("the test call of {name} has failed: {}", plain(&call.detail)).into());
     }
@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn figures(call: &TestCall) -> Vec<(&'static str, String)> {
+fn stat_rows(call: &TestCall) -> Vec<(&'static str, String)> {
     let TestCall { packets_sent: sent, packets_received: received, packets_echoed: echoed, .. } = call;
     let Some(setup) = call.setup_ms else { return Vec::new() };
     let to_server = match echoed {

@@ -18,7 +18,7 @@ use super::service::{self, Checks};
 use super::several::Servers;
 use super::tasks::Wait;
 use super::{
-    NameArguments, addresses, archives, calls, copy, deleted, exec, figures, forwards, image, listing, logs,
+    NameArguments, addresses, archives, calls, copy, deleted, exec, metrics, forwards, image, listing, logs,
     parse_size, parting, ports, power, resource_path, shown, snapshots, submit, submit_empty, switch,
     test_call, word,
 };
@@ -135,7 +135,7 @@ pub enum Command {
     /// Show CPU, memory, disk, traffic, phones and calls of a server over time
     ///
     /// The history follows a server that is moved or taken over. Backups do not contain it.
-    History(figures::History),
+    History(metrics::History),
     /// Copy a file or a folder into a server, out of it, or out of a container's snapshot or backup
     ///
     /// Folders are merged, a replaced file keeps its owner and mode, and an interrupted transfer
@@ -503,7 +503,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Calls { vps, options } => calls::list(calls::of_server(vps), options),
         Command::Trace { vps, options } => calls::trace(calls::of_server(vps), options),
         Command::Quality { vps, options } => calls::quality(calls::of_server(vps), options),
-        Command::History(arguments) => figures::history(arguments),
+        Command::History(arguments) => metrics::history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
         Command::Remove { yes, purge, target } => deleted::delete_server(target, (*yes, *purge)),

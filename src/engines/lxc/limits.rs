@@ -149,15 +149,15 @@ impl Cgroup {
     /// The bytes of memory that are not page cache, and the bytes of swap.
     fn memory_and_swap_use(&self) -> (u64, u64) {
         let (table, prefix) = (self.read("memory.stat"), if self.is_v1 { "total_" } else { "" });
-        let figure = |name: &str| -> u64 {
+        let number_of = |name: &str| -> u64 {
             let value = |line: &str| line.strip_prefix(prefix)?.strip_prefix(name)?.trim().parse().ok();
             table.lines().find_map(value).unwrap_or(0)
         };
         let (used, swap) = match self.is_v1 {
-            true => (self.number("memory.usage_in_bytes"), Some(figure("swap "))),
+            true => (self.number("memory.usage_in_bytes"), Some(number_of("swap "))),
             false => (self.number("memory.current"), self.number("memory.swap.current")),
         };
-        let cache = figure("active_file ") + figure("inactive_file ");
+        let cache = number_of("active_file ") + number_of("inactive_file ");
         (used.unwrap_or(0).saturating_sub(cache), swap.unwrap_or(0))
     }
 

@@ -36,8 +36,8 @@ impl Job {
 
     /// The bytes that are done, and all that it knows of.
     pub(super) fn progress(&self) -> (u64, u64) {
-        let figure = |name| self.0.get(name).and_then(Value::as_u64).unwrap_or(0);
-        (figure("current-progress"), figure("total-progress"))
+        let number_of = |name| self.0.get(name).and_then(Value::as_u64).unwrap_or(0);
+        (number_of("current-progress"), number_of("total-progress"))
     }
 }
 

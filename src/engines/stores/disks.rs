@@ -140,8 +140,8 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
 
 /// Reports the share in a text such as `12.5% done` as a part of so many bytes.
 fn report_share(status: &str, bytes: u64, context: &CallContext) {
-    let figure = status.split_once("% done").and_then(|(before, _)| before.split_whitespace().next_back());
-    if let Some(percent) = figure.and_then(|figure| figure.parse::<f64>().ok()) {
+    let number = status.split_once("% done").and_then(|(before, _)| before.split_whitespace().next_back());
+    if let Some(percent) = number.and_then(|number| number.parse::<f64>().ok()) {
         context.report((bytes as f64 * percent / 100.0) as u64, Some(bytes));
     }
 }

@@ -25,7 +25,7 @@ use projections::read::{PanicOpened, ReadModels};
 use tokio::sync::watch;
 
 use super::compute::host::EngineHost;
-use super::figures::reports::FigureReports;
+use super::resource_metrics::reports::MetricsReports;
 use super::handle::HostHandle;
 use super::health::reports::HealthReports;
 use super::license_server::LicenseServer;
@@ -65,7 +65,7 @@ pub(crate) struct ApiBackend {
     pub(crate) post: Arc<Notifier>,
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) health: Arc<HealthReports>,
-    pub(crate) figures: Arc<FigureReports>,
+    pub(crate) metrics: Arc<MetricsReports>,
 }
 
 impl Submit for ApiBackend {

@@ -50,7 +50,7 @@ pub(crate) fn start(
         post: backend.post.clone(),
         engines: backend.engines.clone(),
         health: backend.health.clone(),
-        figures: backend.figures.clone(),
+        resource_metrics: backend.metrics.clone(),
         secrets,
         audit,
         reads: backend,

@@ -47,9 +47,9 @@ use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::test_calls::TestCallTask;
 use super::compute::watch::WatchTask;
 use super::driver::{self, Outlets};
-use super::figures::reports::FigureReports;
-use super::figures::sampler::SamplerTask;
-use super::figures::usage::UsageTask;
+use super::resource_metrics::reports::MetricsReports;
+use super::resource_metrics::sampler::SamplerTask;
+use super::resource_metrics::usage::UsageTask;
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
 use super::firewall::exemptions::Exemptions;
@@ -236,7 +236,7 @@ struct HostServices {
     post: Arc<Notifier>,
     engines: Arc<EngineHost>,
     health: Arc<HealthReports>,
-    figures: Arc<FigureReports>,
+    metrics: Arc<MetricsReports>,
 }
 
 impl Startup<'_> {
@@ -279,7 +279,7 @@ impl Startup<'_> {
             selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
             health: Arc::new(HealthReports::new(host(), geo.clone())),
             geo,
-            figures: Arc::new(FigureReports::new(self.config, host())),
+            metrics: Arc::new(MetricsReports::new(self.config, host())),
             post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
@@ -305,7 +305,7 @@ impl Startup<'_> {
             vault: services.vault.clone(),
             engines: Arc::clone(&services.engines),
             health: Arc::clone(&services.health),
-            figures: Arc::clone(&services.figures),
+            metrics: Arc::clone(&services.metrics),
             tokio: self.tokio.handle().clone(),
         };
         self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
@@ -365,7 +365,7 @@ impl Startup<'_> {
             post: Arc::clone(&services.post),
             engines: Arc::clone(&services.engines),
             health: Arc::clone(&services.health),
-            figures: Arc::clone(&services.figures),
+            metrics: Arc::clone(&services.metrics),
         }))
     }
 
@@ -427,9 +427,9 @@ impl Startup<'_> {
         self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
         self.start_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
         self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
-        self.start_task(SamplerTask::new(Arc::clone(&services.figures), services.health.clone()));
-        self.start_task(HandoverTask::new(&services.health, sensors, &services.figures));
-        self.start_task(UsageTask::new(self.config, Arc::clone(&services.figures), services.health.clone()));
+        self.start_task(SamplerTask::new(Arc::clone(&services.metrics), services.health.clone()));
+        self.start_task(HandoverTask::new(&services.health, sensors, &services.metrics));
+        self.start_task(UsageTask::new(self.config, Arc::clone(&services.metrics), services.health.clone()));
         Arc::clone(&services.engines)
     }
 

@@ -285,7 +285,7 @@ impl Lab {
         let (stop, (registered, heard)) = (Stop::new(), std::sync::mpsc::channel());
         let inside = stop.clone();
         let phone = thread_in(&self.cluster.network, DemoNamespace::Office, move || {
-            office::run(&options, &inside, |figures| registered.send(figures.registered).unwrap_or_default())
+            office::run(&options, &inside, |stats| registered.send(stats.registered).unwrap_or_default())
                 .unwrap()
         });
         wait_until("a phone registers", || {

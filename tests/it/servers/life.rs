@@ -26,8 +26,8 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
     let words = Wordlist::Numbers { first: 1_000, digits: 4 };
     let options = GuessOptions { attack, target, account: "101".to_owned(), wordlist: words, tool: Tool::Fpbx };
     let guess = move || guess::run(&options, &Stop::new()).unwrap();
-    let figures = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess).join().unwrap();
-    assert!(10 <= figures.rejected, "the server has not answered enough guesses: {figures:?}");
+    let stats = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess).join().unwrap();
+    assert!(10 <= stats.rejected, "the server has not answered enough guesses: {stats:?}");
 }
 
 #[test]

@@ -26,7 +26,7 @@ const COUNTED: [&str; 3] = ["cpu_seconds", "received_bytes", "sent_bytes"];
 const TIMED: [&str; 2] = ["running_hours", "memory_gib_hours"];
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-type Figures = BTreeMap<&'static str, f64>;
+type UsageValues = BTreeMap<&'static str, f64>;
 
 /// The folder of a process's cgroup for a controller; the empty name is that of version 2.
 fn cgroup(process: &Path, controller: &str) -> Option<PathBuf> {
@@ -62,7 +62,7 @@ fn find_init(id: &str) -> Option<PathBuf> {
 }
 
 /// Adds up all runs of a server until the channel closes.
-fn watch(id: &str, until: &mpsc::Receiver<()>) -> Figures {
+fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
     let (mut runs, mut times, mut init, mut looked) = (BTreeMap::new(), [0.0; 2], None, Instant::now());
     while until.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
         let hours = std::mem::replace(&mut looked, Instant::now()).elapsed().as_secs_f64() / 3_600.0;
@@ -82,9 +82,9 @@ fn usage(lab: &Lab, month: Month) -> Value {
 }
 
 /// The sum of a figure in this month and the next.
-fn billed(lab: &Lab, month: Month, figure: &str) -> f64 {
+fn billed(lab: &Lab, month: Month, field: &str) -> f64 {
     [month, month.next()]
-        .map(|month| usage(lab, month)["partitions"][0][figure].as_f64().unwrap_or(0.0))
+        .map(|month| usage(lab, month)["partitions"][0][field].as_f64().unwrap_or(0.0))
         .iter()
         .sum()
 }
@@ -170,11 +170,11 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     wait_until("the host is back", || lab.cluster.is_whole());
     lab.settle();
     assert_eq!(usage(&lab, month)["servers"], closed);
-    let ratios = Figures::from_iter(
-        kernel.join().unwrap().into_iter().map(|(figure, sum)| (figure, billed(&lab, month, figure) / sum)),
+    let ratios = UsageValues::from_iter(
+        kernel.join().unwrap().into_iter().map(|(field, sum)| (field, billed(&lab, month, field) / sum)),
     );
     println!("billed beside the kernel: {ratios:.4?}\n{}", lab.run(&format!("usage --month {month}")));
-    for (figure, ratio) in ratios.iter().filter(|(figure, _)| COUNTED.contains(figure) || 0 < minutes) {
-        assert!((0.98..=1.02).contains(ratio), "{figure}: {ratios:?}");
+    for (field, ratio) in ratios.iter().filter(|(field, _)| COUNTED.contains(field) || 0 < minutes) {
+        assert!((0.98..=1.02).contains(ratio), "{field}: {ratios:?}");
     }
 }

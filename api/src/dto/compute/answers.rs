@@ -60,7 +60,7 @@ const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
 
 fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     let count = |state: ServiceState| external.iter().filter(|own| own.state == state).count();
-    let sum = |figure: fn(&Service) -> u32| external.iter().map(|own| u64::from(figure(own))).sum::<u64>();
+    let sum = |value: fn(&Service) -> u32| external.iter().map(|own| u64::from(value(own))).sum::<u64>();
     let systems = health.servers - health.stopped + external.len();
     let down = health.down + count(ServiceState::Silent);
     let failing = health.failing + count(ServiceState::Failing);

@@ -38,7 +38,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
     let measure = |(host, has_engines): (HostId, bool)| {
         let answers = answering.contains(&host);
         async move {
-            let load = async { if answers { ports.figures.recent_load(host).await } else { None } };
+            let load = async { if answers { ports.resource_metrics.recent_load(host).await } else { None } };
             let spaces =
                 async { if answers && has_engines { ports.engines.space(host).await } else { Vec::new() } };
             let (load, spaces) = join(load, spaces).await;

@@ -42,7 +42,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// What the hosts that answer have last measured of their memory.
 pub(super) async fn fetch_memory(app: &App) -> MemoryInUse {
     let hosts = answering_hosts(app);
-    let answers = join_all(hosts.iter().map(|host| app.ports.figures.memory(*host))).await;
+    let answers = join_all(hosts.iter().map(|host| app.ports.resource_metrics.memory(*host))).await;
     hosts.into_iter().zip(answers).filter_map(|(host, memory)| Some((host, memory?))).collect()
 }
 

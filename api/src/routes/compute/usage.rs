@@ -117,7 +117,7 @@ async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
         let voters = views.hosts.rows().filter(|row| row.role != log_format::event::HostRole::SensorOnly);
         Vec::from_iter(voters.map(|row| row.host).filter(|host| shown.is_active(*host)))
     };
-    let answers = join_all(hosts.into_iter().map(|host| app.ports.figures.open_usage(host))).await;
+    let answers = join_all(hosts.into_iter().map(|host| app.ports.resource_metrics.open_usage(host))).await;
     let mut all = Vec::from_iter(answers.into_iter().flatten().flatten());
     all.sort_by_key(|(_, days)| days.until);
     let mut newest = BTreeMap::new();

@@ -101,7 +101,7 @@ impl SummaryView {
     }
 
     /// The figures at `now`, with at most `latest` of the newest blocks.
-    pub(in crate::read) fn figures<'a>(
+    pub(in crate::read) fn totals<'a>(
         &self,
         denylist: &'a DenylistView,
         attacks: &AttackLog,

@@ -200,7 +200,7 @@ fn still_counting() -> Problem {
 
 /// The quota of a volume with these parts.
 fn sum_of(vps: VpsId, parts: &[Qgroup]) -> Option<Quota> {
-    let sum = |figure: fn(&Qgroup) -> u64| parts.iter().map(figure).fold(0, u64::saturating_add);
+    let sum = |field: fn(&Qgroup) -> u64| parts.iter().map(field).fold(0, u64::saturating_add);
     let (used_bytes, limit) =
         (sum(|part| part.used_bytes), sum(|part| part.limit_bytes.unwrap_or(part.used_bytes)));
     let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);

@@ -33,7 +33,7 @@ fn ask(program: &str, words: &[&str], subject: &Path) -> Result<String, Problem>
 }
 
 /// The figure after a label at the start of a line.
-fn figure(text: &str, label: &str) -> Option<u64> {
+fn labelled_number(text: &str, label: &str) -> Option<u64> {
     let values = text.lines().filter_map(|line| line.trim().strip_prefix(label));
     values.filter_map(|value| value.trim().parse().ok()).next()
 }
@@ -41,7 +41,7 @@ fn figure(text: &str, label: &str) -> Option<u64> {
 /// The number of a disk in its file system, and that of the last commit that it has.
 fn superblock(disk: &str) -> Option<(u64, u64)> {
     let text = ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk)).ok()?;
-    figure(&text, "dev_item.devid").zip(figure(&text, "generation"))
+    labelled_number(&text, "dev_item.devid").zip(labelled_number(&text, "generation"))
 }
 
 impl BtrfsDisks {
@@ -131,7 +131,7 @@ impl Disks for BtrfsDisks {
         let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
             if context.check().is_err() {
                 let _may_have_ended = self.ask(&["scrub", "cancel"]);
-            } else if let Some(done) = status().ok().and_then(|text| figure(&text, "data_bytes_scrubbed:")) {
+            } else if let Some(done) = status().ok().and_then(|text| labelled_number(&text, "data_bytes_scrubbed:")) {
                 context.report((done / copies.max(1)).min(layout.used_bytes()), Some(layout.used_bytes()));
             }
         });
@@ -143,7 +143,7 @@ impl Disks for BtrfsDisks {
             Ok(said) if !said.contains("finished") => {
                 Err(failed("the scrub was cancelled by another program"))
             }
-            Ok(said) if Some(0) < figure(&said, "corrected_errors:") => Ok(Scrubbed::Repaired),
+            Ok(said) if Some(0) < labelled_number(&said, "corrected_errors:") => Ok(Scrubbed::Repaired),
             Ok(_) => Ok(Scrubbed::Clean),
         }
     }

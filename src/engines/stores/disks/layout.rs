@@ -79,7 +79,7 @@ impl Layout {
         free.sort_unstable_by(|one, other| other.cmp(one));
         let is_mirrored = self.of(&["Metadata"]).any(|own| REDUNDANT.contains(&own.profile.as_str()));
         let room = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
-        let sum = |kind, figure: fn(&Group) -> u64| self.of(&[kind]).map(figure).sum::<u64>();
+        let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
         let slack = sum("Data", |own| own.total_bytes.saturating_sub(own.used_bytes));
         let taken = sum("Metadata", |own| own.used_bytes) + sum("GlobalReserve", |own| own.total_bytes);
         let is_tight = sum("Metadata", |own| own.total_bytes) / 100 * METADATA_PERCENT < taken;
@@ -99,12 +99,12 @@ impl Layout {
 /// Reads a paragraph that begins like `/dev/sdb, ID: 1`. A missing disk has no path, or no size.
 fn device(paragraph: &str) -> Option<Device> {
     let (name, id) = paragraph.trim_start().lines().next()?.rsplit_once(", ID: ")?;
-    let figure =
+    let field =
         |label| paragraph.lines().find_map(|line| line.trim().strip_prefix(label)?.trim().parse().ok());
-    let bytes = figure("Device size:").unwrap_or(0);
+    let bytes = field("Device size:").unwrap_or(0);
     let name = (name.starts_with('/') && !name.ends_with("MISSING") && 0 < bytes).then(|| name.to_owned());
     let disk = Disk { id: id.trim().to_owned(), name, errors: 0 };
-    Some(Device { disk, bytes, unallocated_bytes: figure("Unallocated:").unwrap_or(0) })
+    Some(Device { disk, bytes, unallocated_bytes: field("Unallocated:").unwrap_or(0) })
 }
 
 /// Reads a line such as `Data, RAID1: total=1024, used=512`.

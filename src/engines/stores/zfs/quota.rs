@@ -25,11 +25,11 @@ impl Zfs {
         }
         let get = ["get", "-Hp", "-o", "name,property,value", "referenced,refquota"];
         let table = zfs(&[get.as_slice(), &volumes].concat())?;
-        let figures: BTreeMap<_, _> = table.lines().filter_map(|row| row.rsplit_once('\t')).collect();
+        let values: BTreeMap<_, _> = table.lines().filter_map(|row| row.rsplit_once('\t')).collect();
         let quota = |name: &&str| {
-            let figure = |property| figures.get(format!("{name}\t{property}").as_str())?.parse::<u64>().ok();
+            let number_of = |property| values.get(format!("{name}\t{property}").as_str())?.parse::<u64>().ok();
             let (used_bytes, limit_bytes) =
-                (figure("referenced")?, figure("refquota").filter(|bytes| *bytes > 0));
+                (number_of("referenced")?, number_of("refquota").filter(|bytes| *bytes > 0));
             Some(Quota { vps: owner(name)?, used_bytes, unwritten_bytes: 0, limit_bytes, is_uneven: false })
         };
         Ok(volumes.iter().filter_map(quota).collect())

@@ -181,12 +181,12 @@ fn the_layers_of_a_disk_are_bounded() {
 /// The bytes that these processes, and the children that they have awaited, have read from disks
 /// and written to disks.
 fn io_of(processes: &[String]) -> [u64; 2] {
-    let figure = |name: &str| -> u64 {
+    let number_of = |name: &str| -> u64 {
         let all = processes.iter().map(|id| std::fs::read_to_string(format!("/proc/{id}/io")).unwrap());
         all.map(|text| text.lines().find_map(|line| line.strip_prefix(name)).unwrap().parse::<u64>().unwrap())
             .sum()
     };
-    [figure("read_bytes: "), figure("write_bytes: ") - figure("cancelled_write_bytes: ")]
+    [number_of("read_bytes: "), number_of("write_bytes: ") - number_of("cancelled_write_bytes: ")]
 }
 
 #[test]

@@ -21,7 +21,7 @@ use tokio::runtime::Handle;
 use super::enrolment::EnrolmentService;
 use super::file_sync;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::figures::reports::FigureReports;
+use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::secrets::vault::Vault;
@@ -46,7 +46,7 @@ pub(crate) struct Source {
     pub(crate) vault: Vault,
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) health: Arc<HealthReports>,
-    pub(crate) figures: Arc<FigureReports>,
+    pub(crate) metrics: Arc<MetricsReports>,
     pub(crate) tokio: Handle,
 }
 
@@ -93,7 +93,7 @@ impl BulkSource for Source {
         if let Some(answer) = self.health.answer(from, &request) {
             return answer;
         }
-        if let Some(answer) = self.tokio.block_on(self.figures.answer(from, &request)) {
+        if let Some(answer) = self.tokio.block_on(self.metrics.answer(from, &request)) {
             return answer;
         }
         if request != WANTS_CA_KEY {

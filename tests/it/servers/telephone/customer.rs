@@ -47,8 +47,8 @@ impl Customer {
         let (registrations, phones) = (<[Arc<AtomicU64>; 3]>::default(), <[Stop; 3]>::default());
         for ((account, count), stop) in ACCOUNTS.into_iter().zip(registrations.clone()).zip(phones.clone()) {
             thread::spawn(move || {
-                office::run(&phone(account), &stop, |figures| {
-                    count.store(figures.sum.successes, Ordering::SeqCst)
+                office::run(&phone(account), &stop, |stats| {
+                    count.store(stats.sum.successes, Ordering::SeqCst)
                 })
             });
         }

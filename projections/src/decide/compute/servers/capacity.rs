@@ -195,10 +195,10 @@ impl Rules<'_> {
         Err(Refused::Conflict("no_capacity", detail))
     }
 
-    fn no_room_error(&self, place: &PoolRef, figures: &str) -> Refused {
+    fn no_room_error(&self, place: &PoolRef, numbers: &str) -> Refused {
         let (pool, host) = (&place.pool, self.host_name(place.host));
         let detail =
-            format!("the pool {pool} of host {host} {figures}; `palisade storage grow` makes it larger");
+            format!("the pool {pool} of host {host} {numbers}; `palisade storage grow` makes it larger");
         Refused::Conflict("no_capacity", detail)
     }
 }

@@ -15,8 +15,8 @@ use projections::decide::RecordedSystem;
 use super::files::{Copies, FileSelection};
 use super::keepers::is_keeper;
 use super::messages::{Asked, Copied, Told};
-use crate::runtime::figures::reports::FigureReports;
-use crate::runtime::figures::ring::History;
+use crate::runtime::resource_metrics::reports::MetricsReports;
+use crate::runtime::resource_metrics::ring::History;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 use crate::runtime::sensing::calls::RecordingSettings;
@@ -32,7 +32,7 @@ const MAX_ASKED_BYTES: usize = 600_000;
 pub(crate) struct Stores {
     pub(super) host: Arc<HostHandle>,
     pub(super) sensors: Arc<SensorState>,
-    pub(super) figures: Arc<FigureReports>,
+    pub(super) metrics: Arc<MetricsReports>,
     pub(super) copies: Mutex<Copies>,
 }
 
@@ -65,7 +65,7 @@ impl Stores {
             calls: self.settings(file_selection.vps).filter(|_| file_selection.calls).and_then(|settings| {
                 Some(self.sensors.calls.store().as_ref()?.held(&settings.folder, settings.retention, now))
             }),
-            figures: file_selection.figures.then(|| self.figures.store().read(file_selection.vps).gaps(now)),
+            metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.vps).gaps(now)),
         };
         let fits = |asked: &Asked| {
             bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
@@ -83,10 +83,10 @@ impl Stores {
             }
             let mut told =
                 self.tell_calls(asked, &mut room).unwrap_or(Told { vps: asked.vps, ..Told::default() });
-            if let Some(gaps) = &asked.figures {
-                let (now, mut store) = (self.host.clocks.now().wall, self.figures.store());
+            if let Some(gaps) = &asked.metrics {
+                let (now, mut store) = (self.host.clocks.now().wall, self.metrics.store());
                 let is_news;
-                (told.figures, is_news) = store.read(asked.vps).history(gaps, now);
+                (told.metrics, is_news) = store.read(asked.vps).history(gaps, now);
                 (told.has_news, histories) = (told.has_news || is_news, histories + usize::from(is_news));
                 if !is_news && self.is_needless(asked.vps, asker) {
                     let _goes_with_its_server_otherwise = store.remove(asked.vps);
@@ -126,7 +126,7 @@ impl Stores {
             copied: if is_own { Some(own) } else { remembered },
             lacks: store.gaps(&folder).to_vec(),
             partition: folder.partition,
-            figures: History::default(),
+            metrics: History::default(),
         })
     }
 
@@ -134,8 +134,8 @@ impl Stores {
     pub(super) fn take(&self, from: HostId, told: &Told) -> io::Result<()> {
         let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
         let Some(settings) = self.settings(told.vps) else { return Ok(()) };
-        if !told.figures.is_empty() {
-            self.figures.store().merge(told.vps, &told.figures, now)?;
+        if !told.metrics.is_empty() {
+            self.metrics.store().merge(told.vps, &told.metrics, now)?;
         }
         let owner = self.host.views().compute.vps(told.vps).map(|vps| vps.place.host);
         let lost =

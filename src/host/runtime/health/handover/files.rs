@@ -10,7 +10,7 @@ use super::keepers::{interval, is_keeper};
 use super::messages::{Copied, Told};
 
 /// The time between two copies of a history. Each one writes to the disk.
-const FIGURES_INTERVAL: Duration = Duration::from_secs(600);
+const METRICS_INTERVAL: Duration = Duration::from_secs(600);
 /// The time between two questions about a server that is switched off.
 const STOPPED_INTERVAL: Duration = Duration::from_secs(60);
 /// The first and the longest pause of a server's host, while another one has not handed all over.
@@ -24,7 +24,7 @@ pub(super) struct FileSelection {
     pub(super) host: HostId,
     pub(super) vps: VpsId,
     pub(super) calls: bool,
-    pub(super) figures: bool,
+    pub(super) metrics: bool,
 }
 
 /// What this host has of one other host's files of one server.
@@ -33,7 +33,7 @@ struct Link {
     /// When it was last asked, and how often without an end, by the monotonic clock.
     asked_at: Option<Duration>,
     tries: u32,
-    figures_at: Option<Duration>,
+    metrics_at: Option<Duration>,
     /// The revision of its calls that this host has whole, while they do not change.
     revision: Option<u64>,
     /// Whether it has more right now, and whether it will never have more.
@@ -93,7 +93,7 @@ impl Copies {
                     host: *host,
                     vps: vps.id,
                     calls: is_own || link.revision.is_none(),
-                    figures: is_own || is_over(link.figures_at, FIGURES_INTERVAL),
+                    metrics: is_own || is_over(link.metrics_at, METRICS_INTERVAL),
                 };
                 let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, vps, link.tries));
                 due.extend((is_due && !link.is_settled).then_some((link.asked_at, file_selection)));
@@ -103,7 +103,7 @@ impl Copies {
         let mut by_host = BTreeMap::<_, (Vec<_>, usize)>::new();
         for (_, file_selection) in due {
             let (file_selections, compared) = by_host.entry(file_selection.host).or_default();
-            *compared += usize::from(file_selection.calls || file_selection.figures);
+            *compared += usize::from(file_selection.calls || file_selection.metrics);
             file_selections.extend((*compared <= MAX_COMPARED).then_some(file_selection));
         }
         by_host.into_iter().map(|(host, (file_selections, _))| (host, file_selections)).collect()
@@ -119,7 +119,7 @@ impl Copies {
         let is_current = if file_selection.calls { told.is_whole } else { link.revision == Some(told.revision) };
         // Calls that have just changed will have changed again at the next question.
         link.revision = (is_current && !told.has_news).then_some(told.revision);
-        link.figures_at = if file_selection.figures { Some(now) } else { link.figures_at };
+        link.metrics_at = if file_selection.metrics { Some(now) } else { link.metrics_at };
         if *owner == this {
             link.is_settled = is_current && told.has_let_go && !told.has_news;
             link.has_more = told.has_news && told.has_let_go;

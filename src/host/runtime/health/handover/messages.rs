@@ -4,7 +4,7 @@ use calls::{Held, MissingCalls, Part};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
-use crate::runtime::figures::ring::{Gaps, History};
+use crate::runtime::resource_metrics::ring::{Gaps, History};
 
 /// What a host has of a server's files.
 #[derive(Serialize, Deserialize)]
@@ -13,7 +13,8 @@ pub(crate) struct Asked {
     /// `None` if it only wants to know whether they have changed.
     pub(super) calls: Option<Held>,
     /// `None` if it wants none now.
-    pub(super) figures: Option<Gaps>,
+    #[serde(rename = "figures")]
+    pub(super) metrics: Option<Gaps>,
 }
 
 /// What another host has beyond that.
@@ -25,7 +26,8 @@ pub(crate) struct Told {
     pub(super) partition: String,
     pub(super) revision: u64,
     pub(super) parts: Vec<Part<String>>,
-    pub(super) figures: History,
+    #[serde(rename = "figures")]
+    pub(super) metrics: History,
     /// Whether it has anything that the question lacked, and whether all of that is here.
     pub(super) has_news: bool,
     pub(super) is_whole: bool,

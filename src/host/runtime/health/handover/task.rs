@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 
 use super::exchange::Stores;
 use super::files::FileSelection;
-use crate::runtime::figures::reports::FigureReports;
+use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -58,11 +58,11 @@ impl HandoverTask {
     pub(crate) fn new(
         shared: &Arc<HealthReports>,
         sensors: &Arc<SensorState>,
-        figures: &Arc<FigureReports>,
+        metrics: &Arc<MetricsReports>,
     ) -> Self {
-        let (host, sensors, figures) = (Arc::clone(&shared.host), Arc::clone(sensors), Arc::clone(figures));
+        let (host, sensors, metrics) = (Arc::clone(&shared.host), Arc::clone(sensors), Arc::clone(metrics));
         let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
-        let stores = Arc::new(Stores { host, sensors, figures, copies: Default::default() });
+        let stores = Arc::new(Stores { host, sensors, metrics, copies: Default::default() });
         shared.use_stores(Arc::clone(&stores));
         let (looked, known, problem) = Default::default();
         Self { shared: Arc::clone(shared), stores, looked, known, next_tidying, problem }
@@ -102,7 +102,7 @@ impl HandoverTask {
                 .await;
         }
         let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
-        let has_compared = files.values().flatten().any(|file_selection| file_selection.calls || file_selection.figures);
+        let has_compared = files.values().flatten().any(|file_selection| file_selection.calls || file_selection.metrics);
         let exchanges = asked.into_iter().map(|other| {
             let phones = phones.remove(&other).unwrap_or_default();
             self.exchange(other, phones, files.remove(&other).unwrap_or_default(), now)
@@ -167,7 +167,7 @@ impl HandoverTask {
             self.next_tidying = if knows_all { now + TIDY_INTERVAL } else { self.next_tidying };
             let is_gone = move |id: &VpsId| !servers.contains(id) && (knows_all || known.contains(id));
             self.with_stores(move |stores| {
-                let mut store = stores.figures.store();
+                let mut store = stores.metrics.store();
                 for id in store.servers().into_iter().filter(is_gone) {
                     if let Err(error) = store.remove(id) {
                         tracing::warn!(%error, vps = %id, "remove the history of a server");

@@ -14,13 +14,13 @@ use super::compute::set_up;
 use super::host::Host;
 use super::world::World;
 use crate::dto::compute::{HostLoad, HostProcess, VpsFigures};
-use crate::ports::{Figures, HistoryStep, LatestFigures, Reads};
+use crate::ports::{ResourceMetrics, HistoryStep, LatestMetrics, Reads};
 
 /// Hosts that know processor and received traffic of each server, and nothing else of it.
 pub(super) struct Meters(pub(super) Arc<World>);
 
 impl Meters {
-    fn figures(&self) -> VpsFigures {
+    fn resource_metrics(&self) -> VpsFigures {
         let at = self.0.now().into();
         VpsFigures {
             at,
@@ -31,16 +31,16 @@ impl Meters {
     }
 }
 
-impl Figures for Meters {
-    fn latest(&self) -> Arc<LatestFigures> {
-        let figures = self.figures();
-        let servers = self.0.views().compute.servers().map(|vps| (vps.id, figures.clone())).collect();
+impl ResourceMetrics for Meters {
+    fn latest(&self) -> Arc<LatestMetrics> {
+        let resource_metrics = self.resource_metrics();
+        let servers = self.0.views().compute.servers().map(|vps| (vps.id, resource_metrics.clone())).collect();
         let host = HostLoad { load_average: Some([1.5, 1.0, 0.5]), ..HostLoad::default() };
-        Arc::new(LatestFigures { host, servers })
+        Arc::new(LatestMetrics { host, servers })
     }
 
     fn history(&self, _: HostId, _: VpsId, _: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {
-        std::future::ready(Some(vec![self.figures()])).boxed()
+        std::future::ready(Some(vec![self.resource_metrics()])).boxed()
     }
 
     fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>> {

@@ -34,7 +34,7 @@ impl HistoryStep {
 
 /// What a host has measured in the last minute.
 #[derive(Debug, Clone, Default)]
-pub struct LatestFigures {
+pub struct LatestMetrics {
     /// Its machine, without processes.
     pub host: HostLoad,
     /// Its own servers.
@@ -42,9 +42,9 @@ pub struct LatestFigures {
 }
 
 /// Asks the cluster's hosts. The implementation limits the time.
-pub trait Figures: Send + Sync + 'static {
+pub trait ResourceMetrics: Send + Sync + 'static {
     /// What this host has last measured; nothing if that was minutes ago.
-    fn latest(&self) -> Arc<LatestFigures>;
+    fn latest(&self) -> Arc<LatestMetrics>;
 
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
     fn history(&self, host: HostId, vps: VpsId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<VpsFigures>>>;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::ports::{Health, HistoryStep, LatestFigures};
+use api::ports::{Health, HistoryStep, LatestMetrics};
 use api_types::compute::VpsFigures;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
 use log_format::ids::VpsId;
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::machine::Machine;
 use super::rates::{Rates, Reading};
-use super::reports::FigureReports;
+use super::reports::MetricsReports;
 use super::ring::{Point, Values, number_at};
 use super::store::HOST;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -35,12 +35,12 @@ struct Sampled {
 }
 
 pub(crate) struct SamplerTask {
-    shared: Arc<FigureReports>,
+    shared: Arc<MetricsReports>,
     health: Arc<dyn Health>,
     servers: BTreeMap<VpsId, Sampled>,
     /// The minute of the last sample of all servers, and the machine at that time.
     last: (Option<u32>, Machine),
-    latest: LatestFigures,
+    latest: LatestMetrics,
     /// Why the last samples were not stored.
     problem: Option<String>,
 }
@@ -73,7 +73,7 @@ impl BackgroundTask for SamplerTask {
 }
 
 impl SamplerTask {
-    pub(crate) fn new(shared: Arc<FigureReports>, health: Arc<dyn Health>) -> Self {
+    pub(crate) fn new(shared: Arc<MetricsReports>, health: Arc<dyn Health>) -> Self {
         let (last, latest) = Default::default();
         Self { shared, health, servers: BTreeMap::new(), last, latest, problem: None }
     }
@@ -139,9 +139,9 @@ impl SamplerTask {
 
     /// Processor and memory are the machine's; the other figures are the sums over its servers.
     async fn store_host(&self, number: u32) {
-        let LatestFigures { host, servers } = &self.latest;
-        let sum = |figure: fn(&VpsFigures) -> Option<u64>| {
-            servers.values().filter_map(figure).reduce(u64::saturating_add)
+        let LatestMetrics { host, servers } = &self.latest;
+        let sum = |value: fn(&VpsFigures) -> Option<u64>| {
+            servers.values().filter_map(value).reduce(u64::saturating_add)
         };
         let values = Values {
             cpu: host.cpu_percent.map(|percent| (percent * 100.0).round() as u64),

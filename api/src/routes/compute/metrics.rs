@@ -36,7 +36,7 @@ async fn show_history(mut call: Call) -> Result<Response, ApiError> {
         Ok::<_, ApiError>((id, views.compute.vps(id).map(|vps| vps.place.host)))
     })?;
     let items = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
-        Some(host) => call.app.ports.figures.history(host, id, step).await,
+        Some(host) => call.app.ports.resource_metrics.history(host, id, step).await,
         None => None,
     };
     let complete = items.is_some();
@@ -51,14 +51,14 @@ fn host_from_path(call: &Call) -> Result<HostId, Refused> {
 async fn show_load(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let host = host_from_path(&call)?;
-    context.json(&call.app.ports.figures.load(host).await)
+    context.json(&call.app.ports.resource_metrics.load(host).await)
 }
 
 async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (host, HistoryQuery { step }) = (host_from_path(&call)?, call.query()?);
     let answers = answering_hosts(&call.app).contains(&host);
-    let items = if answers { call.app.ports.figures.host_history(host, step).await } else { None };
+    let items = if answers { call.app.ports.resource_metrics.host_history(host, step).await } else { None };
     let complete = items.is_some();
     context.json(&VpsHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::ports::{Figures, Health};
+use api::ports::{ResourceMetrics, Health};
 use config::Config;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
 use futures_util::future::join_all;
@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::reports::FigureReports;
+use super::reports::MetricsReports;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
@@ -51,7 +51,7 @@ struct Saved {
 }
 
 pub(crate) struct UsageTask {
-    shared: Arc<FigureReports>,
+    shared: Arc<MetricsReports>,
     health: Arc<dyn Health>,
     data: Arc<DataDirectory>,
     meter: Meter,
@@ -86,7 +86,7 @@ impl BackgroundTask for UsageTask {
 }
 
 impl UsageTask {
-    pub(crate) fn new(config: &Config, shared: Arc<FigureReports>, health: Arc<dyn Health>) -> Self {
+    pub(crate) fn new(config: &Config, shared: Arc<MetricsReports>, health: Arc<dyn Health>) -> Self {
         let data = Arc::new(DataDirectory::open(&config.data));
         let text = data.text(FILE).map_err(|error| error.to_string());
         let read = text.and_then(|text| match text.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use api::ports::{Figures, HistoryStep, LatestFigures};
+use api::ports::{ResourceMetrics, HistoryStep, LatestMetrics};
 use api_types::compute::{HostLoad, VpsFigures};
 use bytes::Bytes;
 use config::Config;
@@ -49,21 +49,21 @@ enum PeerRequest {
     Memory,
 }
 
-pub(crate) struct FigureReports {
+pub(crate) struct MetricsReports {
     pub(super) host: Arc<HostHandle>,
     pub(super) engines: Client,
     store: Arc<Mutex<Store>>,
     /// The machine at the start, for the use of its processors until a minute has turned.
     at_start: Machine,
     /// With its time by the monotonic clock.
-    latest: Mutex<(Duration, Arc<LatestFigures>)>,
+    latest: Mutex<(Duration, Arc<LatestMetrics>)>,
     /// The last load of each member that was asked, this host too.
     loads: Mutex<BTreeMap<HostId, (Now, HostLoad)>>,
     /// The days that the log lacks: of this host, and of those whose copies it keeps.
     usage: Mutex<Vec<(HostId, OpenDays)>>,
 }
 
-impl FigureReports {
+impl MetricsReports {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>) -> Self {
         Self {
             host,
@@ -76,7 +76,7 @@ impl FigureReports {
         }
     }
 
-    pub(super) fn publish(&self, latest: LatestFigures) {
+    pub(super) fn publish(&self, latest: LatestMetrics) {
         *lock(&self.latest) = (self.host.clocks.now().monotonic, Arc::new(latest));
     }
 
@@ -160,8 +160,8 @@ impl FigureReports {
     }
 }
 
-impl Figures for FigureReports {
-    fn latest(&self) -> Arc<LatestFigures> {
+impl ResourceMetrics for MetricsReports {
+    fn latest(&self) -> Arc<LatestMetrics> {
         let (now, (at, latest)) = (self.host.clocks.now().monotonic, lock(&self.latest).clone());
         if now < at + LATEST_LASTS { latest } else { Arc::default() }
     }
@@ -205,7 +205,7 @@ impl Figures for FigureReports {
             let load = self.recent_load(host).await?;
             let latest = self.latest();
             let servers =
-                latest.servers.iter().filter_map(|(id, figures)| Some((*id, figures.memory_bytes?)));
+                latest.servers.iter().filter_map(|(id, metrics)| Some((*id, metrics.memory_bytes?)));
             Some(HostMemory {
                 total_bytes: load.memory_bytes?,
                 used_bytes: load.memory_used_bytes?,

@@ -13,16 +13,16 @@ use crate::{Failure, Format, Host, output};
 
 const HISTORY_TABLE: Table<VpsFigures, 8> = Table {
     headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
-    row: |figures| {
+    row: |metrics| {
         [
-            Some(format_time(&figures.at)),
-            figures.cpu_percent.map(format_percent),
-            figures.memory_bytes.map(format_bytes),
-            figures.disk_bytes.map(format_bytes),
-            figures.received_bits_per_second.map(format_rate),
-            figures.sent_bits_per_second.map(format_rate),
-            figures.phones.map(|count| count.to_string()),
-            figures.calls.map(|count| count.to_string()),
+            Some(format_time(&metrics.at)),
+            metrics.cpu_percent.map(format_percent),
+            metrics.memory_bytes.map(format_bytes),
+            metrics.disk_bytes.map(format_bytes),
+            metrics.received_bits_per_second.map(format_rate),
+            metrics.sent_bits_per_second.map(format_rate),
+            metrics.phones.map(|count| count.to_string()),
+            metrics.calls.map(|count| count.to_string()),
         ]
         .map(or_unknown)
     },
@@ -101,8 +101,8 @@ fn print_load(load: &HostLoad) {
     PROCESS_TABLE.print_text(&load.processes);
 }
 
-pub(super) fn or_unknown(figure: Option<String>) -> String {
-    figure.unwrap_or_else(|| "unknown".to_owned())
+pub(super) fn or_unknown(value: Option<String>) -> String {
+    value.unwrap_or_else(|| "unknown".to_owned())
 }
 
 pub(super) fn format_percent(percent: f64) -> String {
