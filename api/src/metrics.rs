@@ -17,7 +17,7 @@ use projections::host_status::{FirewallMode, HostStatus, Presence};
 use warp::reply::Response;
 
 use crate::app::App;
-use crate::ports::{ClusterView, DropDelays, HostView, Measures};
+use crate::ports::{ClusterView, DropDelays, HostView, MonitoringCounters};
 
 /// The usual path for monitoring systems.
 pub(crate) const PATH: &str = "/metrics";
@@ -26,7 +26,7 @@ const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0
 /// Answers a caller who may read metrics.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
-    let text = exposition(&reads.cluster(), &reads.measures(), (&app.version, reads.now()))
+    let text = exposition(&reads.cluster(), &reads.monitoring_counters(), (&app.version, reads.now()))
         + &access(app)
         + &alerts::exposition(app)
         + &servers::exposition(app)
@@ -133,21 +133,21 @@ fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-fn exposition(cluster: &ClusterView, measures: &Measures, (version, now): (&str, Timestamp)) -> String {
+fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, (version, now): (&str, Timestamp)) -> String {
     use Kind::Gauge;
     let mut to = Exposition::default();
     to.family(Gauge, "palisade_build_info", "Always 1, with the version as a label.")
         .labelled("version", version, 1);
     to.family(Gauge, "process_start_time_seconds", "When the process started, in seconds since 1970.")
-        .value(measures.started.nanos() / 1_000_000_000);
+        .value(monitoring.started.nanos() / 1_000_000_000);
     if let Some(own) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
         host(&mut to, own);
     }
     to.family(Gauge, "palisade_alerts", "The number of host problems that cluster status lists.")
         .value(cluster.dangers().len());
-    sensor(&mut to, measures);
-    firewall(&mut to, measures);
-    drop_delays(&mut to, &measures.drop_delays);
+    sensor(&mut to, monitoring);
+    firewall(&mut to, monitoring);
+    drop_delays(&mut to, &monitoring.drop_delays);
     consensus(&mut to, cluster, now);
     to.text
 }
@@ -173,9 +173,9 @@ fn host(to: &mut Exposition, own: &HostView) {
     }
 }
 
-fn sensor(to: &mut Exposition, measures: &Measures) {
+fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
-    let Measures { rules, tables, evicted, panics, .. } = measures;
+    let MonitoringCounters { rules, tables, evicted, panics, .. } = monitoring;
     to.family(Counter, "palisade_rule_verdicts_total", "Verdicts of this host's sensor, by rule.")
         .each("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
     let idle = |since: Option<Duration>| since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string());
@@ -199,9 +199,9 @@ fn sensor(to: &mut Exposition, measures: &Measures) {
         .value(panics);
 }
 
-fn firewall(to: &mut Exposition, measures: &Measures) {
+fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
-    let Measures { drops, sets, drift, .. } = measures;
+    let MonitoringCounters { drops, sets, drift, .. } = monitoring;
     to.family(
         Counter,
         "palisade_firewall_dropped_packets_total",

@@ -52,7 +52,7 @@ pub use self::health::{
 };
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
-pub use self::metrics::{DriftMeasure, DropDelays, DropMeasure, Measures, RuleMeasure, TableMeasure};
+pub use self::metrics::{DriftCounters, DropDelays, DropCounters, MonitoringCounters, RuleCounters, TableCounters};
 pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
 pub use self::processes::{Guard, ProcessView};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
@@ -165,7 +165,7 @@ pub trait Reads: Send + Sync + 'static {
     fn country_of(&self, address: IpAddr) -> Option<Country>;
 
     /// This host's counters since its start, for monitoring.
-    fn measures(&self) -> Measures;
+    fn monitoring_counters(&self) -> MonitoringCounters;
 
     /// The background tasks of the host that answers, by name.
     fn tasks(&self) -> Vec<TaskView>;

@@ -7,30 +7,30 @@ use log_format::time::Timestamp;
 /// The counters of one host since its start, beside those that it reports to the others. Names are
 /// the code's own, never a stranger's.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Measures {
+pub struct MonitoringCounters {
     /// When the process started.
     pub started: Timestamp,
     /// Every detection rule.
-    pub rules: Vec<RuleMeasure>,
+    pub rules: Vec<RuleCounters>,
     /// The sensor's tables, those of all its devices together.
-    pub tables: Vec<TableMeasure>,
+    pub tables: Vec<TableCounters>,
     /// Entries evicted from full tables.
     pub evicted: u64,
     /// Packets that made the sensor's readers panic.
     pub panics: u64,
     /// The firewall's sets of single addresses.
-    pub sets: Vec<TableMeasure>,
+    pub sets: Vec<TableCounters>,
     /// Packets that the sets dropped.
-    pub drops: Vec<DropMeasure>,
+    pub drops: Vec<DropCounters>,
     /// Differences between the kernel and the log.
-    pub drift: DriftMeasure,
+    pub drift: DriftCounters,
     /// Times from the packet that triggered a rule to the block in the kernel.
     pub drop_delays: DropDelays,
 }
 
 /// One detection rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RuleMeasure {
+pub struct RuleCounters {
     /// Its name.
     pub name: &'static str,
     /// How often it triggered.
@@ -41,7 +41,7 @@ pub struct RuleMeasure {
 
 /// A bounded table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TableMeasure {
+pub struct TableCounters {
     /// Its name.
     pub name: String,
     /// Its entries.
@@ -52,7 +52,7 @@ pub struct TableMeasure {
 
 /// The packets that a set dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DropMeasure {
+pub struct DropCounters {
     /// The set.
     pub set: &'static str,
     /// Packets.
@@ -63,7 +63,7 @@ pub struct DropMeasure {
 
 /// Differences between the kernel and the log that were repaired.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DriftMeasure {
+pub struct DriftCounters {
     /// Elements that were missing.
     pub missing: u64,
     /// Elements that should not have been there.

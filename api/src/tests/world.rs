@@ -31,9 +31,9 @@ use tokio::sync::watch;
 
 use crate::ports::{
     Accepted, At, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptBecause,
-    ExemptNetwork, GeoDatabase, GeoSource, Guard, HostView, ListenerProtocol, MachineView, Measures, OnDoubt,
-    Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleMeasure, RunsOn,
-    SipListener, StateHash, Submit, SubmitError, TableMeasure, Tail, TaskActivity, TaskView, TestStep,
+    ExemptNetwork, GeoDatabase, GeoSource, Guard, HostView, ListenerProtocol, MachineView, MonitoringCounters, OnDoubt,
+    Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleCounters, RunsOn,
+    SipListener, StateHash, Submit, SubmitError, TableCounters, Tail, TaskActivity, TaskView, TestStep,
 };
 
 /// The actor of commands that do not come through the API.
@@ -617,20 +617,20 @@ impl Reads for World {
         std::future::ready((!is_out).then(|| self.applied())).boxed()
     }
 
-    fn measures(&self) -> Measures {
-        Measures {
+    fn monitoring_counters(&self) -> MonitoringCounters {
+        MonitoringCounters {
             started: START,
             rules: vec![
-                RuleMeasure { name: "decoy", verdicts: 0, idle: None },
-                RuleMeasure { name: "sweep", verdicts: 2, idle: Some(Duration::from_secs(60)) },
+                RuleCounters { name: "decoy", verdicts: 0, idle: None },
+                RuleCounters { name: "sweep", verdicts: 2, idle: Some(Duration::from_secs(60)) },
             ],
-            tables: vec![TableMeasure { name: "sources".to_owned(), held: 7, capacity: 8 }],
+            tables: vec![TableCounters { name: "sources".to_owned(), held: 7, capacity: 8 }],
             drop_delays: DropDelays {
                 buckets: vec![(Duration::from_millis(1), 3), (Duration::from_millis(10), 2)],
                 longer: 1,
                 sum: Duration::from_millis(1_500),
             },
-            ..Measures::default()
+            ..MonitoringCounters::default()
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::ports::{
     Accepted, At, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
-    LicenseFetchError, MachineView, Measures, NamedBy, OnDoubt, Past, PastError, ProcessView, ProjectionView,
+    LicenseFetchError, MachineView, MonitoringCounters, NamedBy, OnDoubt, Past, PastError, ProcessView, ProjectionView,
     Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
 };
 use futures_util::FutureExt;
@@ -230,8 +230,8 @@ impl Reads for ApiBackend {
         self.host.confirm().boxed()
     }
 
-    fn measures(&self) -> Measures {
-        self.host.state.measures.read(self.host.clocks.now())
+    fn monitoring_counters(&self) -> MonitoringCounters {
+        self.host.state.monitoring_counters.read(self.host.clocks.now())
     }
 
     fn tasks(&self) -> Vec<TaskView> {

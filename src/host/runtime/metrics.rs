@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use api::ports::{DriftMeasure, DropDelays, DropMeasure, RuleMeasure, TableMeasure};
+use api::ports::{DriftCounters, DropDelays, DropCounters, RuleCounters, TableCounters};
 use log_format::event::Rule;
 use node::Now;
 use projections::host_status::DropDelay;
@@ -21,14 +21,14 @@ const BOUNDS_US: [u64; 13] =
 
 /// All counters.
 #[derive(Default)]
-pub(crate) struct Measures {
+pub(crate) struct MonitoringCounters {
     /// How often each rule triggered, and when last.
     rules: Mutex<BTreeMap<Rule, (u64, Duration)>>,
     /// By sensor.
     tables: Mutex<BTreeMap<String, Tables>>,
     evicted: AtomicU64,
     panics: AtomicU64,
-    firewall: Mutex<FirewallMeasures>,
+    firewall: Mutex<FirewallCounters>,
     delays: Mutex<Delays>,
 }
 
@@ -37,13 +37,13 @@ type Tables = Vec<(String, Fill)>;
 
 /// What the firewall's thread counts.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FirewallMeasures {
-    pub(crate) sets: Vec<TableMeasure>,
-    pub(crate) drops: Vec<DropMeasure>,
-    pub(crate) drift: DriftMeasure,
+pub(crate) struct FirewallCounters {
+    pub(crate) sets: Vec<TableCounters>,
+    pub(crate) drops: Vec<DropCounters>,
+    pub(crate) drift: DriftCounters,
 }
 
-impl Measures {
+impl MonitoringCounters {
     /// Counts a triggered rule.
     pub(crate) fn note_verdict(&self, rule: Rule, now: Now) {
         let mut rules = lock(&self.rules);
@@ -68,7 +68,7 @@ impl Measures {
     }
 
     /// The firewall's counters, to update them.
-    pub(crate) fn firewall(&self) -> MutexGuard<'_, FirewallMeasures> {
+    pub(crate) fn firewall(&self) -> MutexGuard<'_, FirewallCounters> {
         lock(&self.firewall)
     }
 
@@ -79,15 +79,15 @@ impl Measures {
     }
 
     /// All values for monitoring.
-    pub(crate) fn read(&self, now: Now) -> api::ports::Measures {
+    pub(crate) fn read(&self, now: Now) -> api::ports::MonitoringCounters {
         let (rules, tables) = (lock(&self.rules).clone(), lock(&self.tables).clone());
-        let FirewallMeasures { sets, drops, drift } = self.firewall().clone();
-        api::ports::Measures {
+        let FirewallCounters { sets, drops, drift } = self.firewall().clone();
+        api::ports::MonitoringCounters {
             started: now.wall.before(now.monotonic),
-            rules: Rule::ALL.into_iter().map(|rule| measure(rule, rules.get(&rule), now)).collect(),
+            rules: Rule::ALL.into_iter().map(|rule| snapshot(rule, rules.get(&rule), now)).collect(),
             evicted: self.evicted.load(Ordering::Relaxed),
             panics: self.panics.load(Ordering::Relaxed),
-            tables: together(tables.into_values()),
+            tables: sum_by_name(tables.into_values()),
             sets,
             drops,
             drift,
@@ -96,16 +96,16 @@ impl Measures {
     }
 }
 
-fn measure(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleMeasure {
+fn snapshot(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleCounters {
     let (verdicts, idle) = match counted {
         Some((verdicts, last)) => (*verdicts, Some(now.monotonic.saturating_sub(*last))),
         None => (0, None),
     };
-    RuleMeasure { name: rule.name(), verdicts, idle }
+    RuleCounters { name: rule.name(), verdicts, idle }
 }
 
 /// Sums the tables of all sensors by name.
-fn together(sensors: impl Iterator<Item = Tables>) -> Vec<TableMeasure> {
+fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
     let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
     for (name, Fill { held, capacity }) in sensors.flatten() {
         let (all_held, all_capacity) = sums.entry(name).or_default();
@@ -113,7 +113,7 @@ fn together(sensors: impl Iterator<Item = Tables>) -> Vec<TableMeasure> {
     }
     let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
     let sums = sums.into_iter();
-    sums.map(|(name, (held, capacity))| TableMeasure { name, held: count(held), capacity: count(capacity) })
+    sums.map(|(name, (held, capacity))| TableCounters { name, held: count(held), capacity: count(capacity) })
         .collect()
 }
 
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn tables_of_several_sensors_count_as_one() {
         let tables = |held| vec![("sources".to_owned(), Fill { held, capacity: 10 })];
-        let sum = together([tables(1), tables(2)].into_iter());
-        assert_eq!(sum, [TableMeasure { name: "sources".to_owned(), held: 3, capacity: 20 }]);
+        let sum = sum_by_name([tables(1), tables(2)].into_iter());
+        assert_eq!(sum, [TableCounters { name: "sources".to_owned(), held: 3, capacity: 20 }]);
     }
 }

@@ -16,7 +16,7 @@ use projections::host_status::Danger;
 use projections::projection::Progress;
 use tokio::sync::{oneshot, watch};
 
-use super::metrics::Measures;
+use super::metrics::MonitoringCounters;
 use super::recent_registrations::RecentRegistrations;
 use crate::exemptions::ExemptNetworks;
 
@@ -42,7 +42,7 @@ pub(crate) struct SharedState {
     /// The valid feeds whose files are here.
     pub(crate) feeds: RwLock<Vec<LoadedFeed>>,
     /// Counters for monitoring.
-    pub(crate) measures: Measures,
+    pub(crate) monitoring_counters: MonitoringCounters,
     /// Recent registrations at this host's telephone systems.
     pub(crate) registered: RecentRegistrations,
     /// Their number by country.
@@ -81,7 +81,7 @@ impl SharedState {
             cluster: RwLock::new(None),
             spared: RwLock::default(),
             feeds: RwLock::default(),
-            measures: Measures::default(),
+            monitoring_counters: MonitoringCounters::default(),
             registered: RecentRegistrations::default(),
             registered_from: watch::Sender::default(),
             frame: Mutex::default(),

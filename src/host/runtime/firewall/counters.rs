@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actuators::firewall::{Drift, DropCount, SetFill, TableState};
 use actuators::xdp::FastPathState;
-use api::ports::{DriftMeasure, DropMeasure, TableMeasure};
+use api::ports::{DriftCounters, DropCounters, TableCounters};
 
 use super::process::{Counts, FirewallProcess};
 use crate::runtime::handle::HostHandle;
@@ -51,19 +51,19 @@ impl Counters {
                 format!("{state}; {fast_path_drops} packets dropped by the fast path")
             }
         };
-        let sets = fills.into_iter().map(|SetFill { set, held, size }| TableMeasure {
+        let sets = fills.into_iter().map(|SetFill { set, held, size }| TableCounters {
             name: set.to_owned(),
             held: u64::try_from(held).unwrap_or(u64::MAX),
             capacity: u64::from(size),
         });
-        let mut measures = host.state.measures.firewall();
-        measures.sets = sets.collect();
+        let mut monitoring = host.state.monitoring_counters.firewall();
+        monitoring.sets = sets.collect();
         match drops {
-            Ok(drops) => measures.drops = drops.into_iter().map(drop_measure).collect(),
+            Ok(drops) => monitoring.drops = drops.into_iter().map(drop_counters).collect(),
             // The table may be gone for a moment: the next convergence rebuilds it.
             Err(error) => tracing::debug!(error, "count drops"),
         }
-        drop(measures);
+        drop(monitoring);
         if state != self.fast_path {
             tracing::info!(%state, "firewall");
             self.fast_path = state;
@@ -72,12 +72,12 @@ impl Counters {
     }
 }
 
-fn drop_measure(DropCount { set, packets, bytes }: DropCount) -> DropMeasure {
-    DropMeasure { set, packets, bytes }
+fn drop_counters(DropCount { set, packets, bytes }: DropCount) -> DropCounters {
+    DropCounters { set, packets, bytes }
 }
 
 /// Adds what a convergence had to correct.
-pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftMeasure) {
+pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftCounters) {
     let Drift { added, renewed, removed, refused: _, table } = drift;
     let more =
         |sum: &mut u64, count: usize| *sum = sum.saturating_add(u64::try_from(count).unwrap_or(u64::MAX));

@@ -348,7 +348,7 @@ impl FirewallWorker {
         self.notify_released();
         if taken == Taken::Yes {
             let now = self.host.clocks.now().monotonic;
-            triggered.into_iter().for_each(|at| self.host.state.measures.note_delay(now.saturating_sub(at)));
+            triggered.into_iter().for_each(|at| self.host.state.monitoring_counters.note_delay(now.saturating_sub(at)));
         }
         is_over
     }
@@ -571,7 +571,7 @@ impl FirewallWorker {
             tracing::info!(?drift, "firewall converged");
         }
         if self.has_converged {
-            note_drift(&drift, &mut self.host.state.measures.firewall().drift);
+            note_drift(&drift, &mut self.host.state.monitoring_counters.firewall().drift);
         }
         self.has_converged = true;
         let is_dropped = matches!(firewall.mode(), Enforcement::Enforcing { .. });

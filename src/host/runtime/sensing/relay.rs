@@ -186,7 +186,7 @@ impl Relay {
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
             self.tools.shared.coverage_hints().note_filter(self.number, Ok(()));
             if self.is_stopped() {
-                self.tools.host.state.measures.set_tables(&self.name(), Default::default());
+                self.tools.host.state.monitoring_counters.set_tables(&self.name(), Default::default());
                 return self.tools.shared.set_systems(&self.name(), Vec::new());
             }
             if self.counts.packets != 0 {
@@ -348,7 +348,7 @@ impl Relay {
     /// Blocks the source here, then warns the other hosts, then informs the cluster.
     fn act_on(&self, mut verdict: Verdict) {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
-        state.measures.note_verdict(verdict.observed.rule, clocks.now());
+        state.monitoring_counters.note_verdict(verdict.observed.rule, clocks.now());
         let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
         // The time until a block counts only for live packets.
         let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
@@ -415,11 +415,11 @@ impl Relay {
         }
         let reports = if self.job == Job::Reports { new(|counts| counts.packets) } else { 0 };
         self.tools.shared.note_coverage(&counts.coverage, reports, self.tools.host.clocks.now().wall);
-        let measures = &self.tools.host.state.measures;
-        measures.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
+        let monitoring = &self.tools.host.state.monitoring_counters;
+        monitoring.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
         let tables = counts.tables.drain(..).take(MAX_TABLES);
         let tables = tables.map(|(name, held, capacity)| (name, Fill { held, capacity }));
-        measures.set_tables(&self.name(), tables.collect());
+        monitoring.set_tables(&self.name(), tables.collect());
         (self.counts, self.missed) = (counts, missed);
     }
 }

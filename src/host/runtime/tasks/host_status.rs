@@ -68,7 +68,7 @@ impl StatusReporter {
             firewall: host_status::FirewallStatus { mode, reason, provisional },
             sensor: self.sensors.status(self.source.clone()),
             reports: self.reports.map(|listen| self.sensors.coverage_hints().reports(listen, now)),
-            drop_delay: shared.measures.drop_delay(),
+            drop_delay: shared.monitoring_counters.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
             disk: self.space.state(),
             authority: shared.certificates.borrow().own,
