@@ -10,11 +10,11 @@ use log_format::chapter::ChapterError;
 use log_format::disk::MemoryDisk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, ClusterId, HostId};
-use node::seal::fetch::{self, Donor, FetchOrder, Fetcher};
+use node::seal::fetch::{self, RepairSource, FetchOrder, Fetcher};
 use node::state::{Housekeeping, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder};
 
-use crate::donors::Others;
+use crate::repair_sources::Others;
 
 /// Size of a response from another host, small enough to split files.
 const PART_BYTES: usize = 4 << 10;
@@ -42,7 +42,7 @@ pub(crate) struct Other {
     pub(crate) data: PathBuf,
 }
 
-impl Donor for Other {
+impl RepairSource for Other {
     fn host(&self) -> HostId {
         self.host
     }
@@ -147,7 +147,7 @@ impl ChapterWorker {
     }
 
     /// The current step is complete, or has failed and will be repeated later.
-    pub(crate) fn finish(&mut self, donors: &mut Others) -> Result<Progress, ChapterError> {
+    pub(crate) fn finish(&mut self, repair_sources: &mut Others) -> Result<Progress, ChapterError> {
         let (Some(context), Some(order)) = (&self.context, &self.in_flight) else {
             return Ok(Progress::Done(None));
         };
@@ -163,7 +163,7 @@ impl ChapterWorker {
                 },
             },
             ChapterOrder::Chore(housekeeping) => {
-                let mut tools = HousekeepingContext { history: &context.history, donors, held: &[], pause: &mut || () };
+                let mut tools = HousekeepingContext { history: &context.history, repair_sources, held: &[], pause: &mut || () };
                 Progress::Done(housekeeping.work(&mut tools).answer)
             }
             ChapterOrder::Seal(order) => Progress::Done(Some(context.seal(order)?)),

@@ -24,7 +24,7 @@ use thiserror::Error;
 
 use crate::clock::{HostClock, Skew};
 use crate::disk::{CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held, AckMode};
-use crate::donors::Others;
+use crate::repair_sources::Others;
 use crate::planted::Planted;
 use crate::prng::Prng;
 use crate::spool::SpoolThread;

@@ -33,7 +33,7 @@ pub mod bugs;
 mod check;
 mod clock;
 mod disk;
-mod donors;
+mod repair_sources;
 mod faults;
 mod host;
 mod network;

@@ -26,7 +26,7 @@ pub use self::start::{Origin, go_on_from, newest_of_the_past, restore};
 pub use self::tidy::{Rewrite, tidy};
 pub use self::verify::{Verified, verify};
 use crate::seal::fetch;
-use crate::seal::repair::{self, Donors};
+use crate::seal::repair::{self, RepairSources};
 use crate::{HaltReason, Input};
 
 /// Background work on saved states and old chapters.
@@ -68,7 +68,7 @@ pub struct HousekeepingContext<'a, D: Disk> {
     /// The host's log.
     pub history: &'a History<D>,
     /// The other hosts.
-    pub donors: &'a mut dyn Donors,
+    pub repair_sources: &'a mut dyn RepairSources,
     /// Parts of the attack log that are in memory already.
     pub held: &'a [Part],
     /// Called before each entry, so that the work gives way on a busy host.
@@ -89,7 +89,7 @@ impl Housekeeping {
                 HousekeepingResult { answer: None, result: tidied.context("erase from older saved states") }
             }
             Self::Mend(only) => {
-                let (mended, result) = repair::mend(context.history, only.as_deref(), context.donors);
+                let (mended, result) = repair::mend(context.history, only.as_deref(), context.repair_sources);
                 HousekeepingResult { answer: Some(Input::Mended(mended)), result }
             }
         }
@@ -230,14 +230,14 @@ fn save<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) ->
     let SaveOrder { chapter, last: _, durable, agreed } = *order;
     if let Some(hash) = agreed {
         let name = Name { chapter, is_past: false };
-        let fetched = context.donors.each().find_map(|mut donor| {
-            fetch::state(context.history, &mut *donor, name, &|header| header.hash == hash).ok()
+        let fetched = context.repair_sources.each().find_map(|mut repair_source| {
+            fetch::state(context.history, &mut *repair_source, name, &|header| header.hash == hash).ok()
         });
         return fetched.map(|(header, _)| header).context("no other host gave the state on which they agree");
     }
     save_own(context, order).or_else(|error| {
         // The entries before it may have expired, or lie in chapters that are not here yet.
-        let is_given = fetch::state_of_a_voter(context.history, context.donors, durable).is_some();
+        let is_given = fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
         if is_given { save_own(context, order) } else { Err(error) }
     })
 }

@@ -8,7 +8,7 @@ use node::{EraseOrder, Input};
 
 use super::{Event, World};
 use crate::check::Violation;
-use crate::donors::Others;
+use crate::repair_sources::Others;
 use crate::host::Host;
 use crate::chapter_worker::{ChapterOrder, Other, Progress};
 
@@ -66,7 +66,7 @@ impl World {
     /// Checks whether the host that provides chapters can be reached, if there is one.
     fn meet(&mut self, id: HostId) {
         let from = self.hosts.get(&id).and_then(|host| host.chapter_worker.fetches_from());
-        let other = from.and_then(|from| self.donor(id, from)).and_then(|from| {
+        let other = from.and_then(|from| self.repair_source(id, from)).and_then(|from| {
             let (disk, data) = self.hosts.get(&from)?.drive.place();
             Some(Other { host: from, disk: disk.clone(), data: data.to_owned() })
         });
@@ -77,7 +77,7 @@ impl World {
 
     /// The first reachable host that has not failed yet. The sender of the snapshot comes first,
     /// then all known hosts.
-    fn donor(&mut self, id: HostId, from: HostId) -> Option<HostId> {
+    fn repair_source(&mut self, id: HostId, from: HostId) -> Option<HostId> {
         let host = self.hosts.get(&id)?;
         let known: Vec<HostId> =
             host.peers().filter(|peer| *peer != id && !host.chapter_worker.was_refused_by(*peer)).collect();

@@ -20,7 +20,7 @@ use super::phases::panic_message;
 use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::{End, Rot};
-use crate::donors::{Others, Running};
+use crate::repair_sources::{Others, Running};
 use crate::host::{BootError, Health, Host, IterationOutput};
 use crate::spoil::{Folder, Spoil};
 

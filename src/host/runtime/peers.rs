@@ -4,7 +4,7 @@ pub(crate) mod authority;
 pub(crate) mod bulk;
 pub(crate) mod ca_key;
 pub(crate) mod certificates;
-pub(crate) mod donors;
+pub(crate) mod repair_sources;
 pub(crate) mod enrolment;
 pub(crate) mod file_sync;
 pub(crate) mod paths;

@@ -26,7 +26,7 @@ use projections::projection::Folded;
 use tokio::runtime::Runtime;
 
 use super::clocks::Clocks;
-use super::peers::donors::PeerDonors;
+use super::peers::repair_sources::PeerRepairSources;
 use super::storage::data_dir::DataDirectory;
 use super::storage::{fold, log};
 use super::supervisor::Progress;
@@ -67,8 +67,8 @@ impl RestoredHost {
         let WalIdentity { cluster, host, incarnation } = identity;
         let own = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
         let mut node = compose(config, own, restored, &wal.reader(), clocks)?;
-        let mut donors = PeerDonors::new(config, identity, tokio);
-        let (checkpoints, saved) = restore_state(config, &mut node, &wal.reader(), &mut donors, clocks)?;
+        let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
+        let (checkpoints, saved) = restore_state(config, &mut node, &wal.reader(), &mut repair_sources, clocks)?;
         Ok(Self { identity, wal, spool, node, checkpoints, saved })
     }
 }
@@ -88,10 +88,10 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
     };
     // A host without a log gets its incarnation later, and needs no donors.
     let identity = identity(config, &DataDirectory::open(&config.data))?;
-    let mut donors = PeerDonors::new(config, identity, tokio);
-    let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut donors)?;
+    let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
+    let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut repair_sources)?;
     let place = (&StdDisk, config.data.as_path());
-    repair(place, &opened.0.reader(), first_checked(place, opened.1.hard_state.commit), &mut donors)?;
+    repair(place, &opened.0.reader(), first_checked(place, opened.1.hard_state.commit), &mut repair_sources)?;
     Ok(opened)
 }
 
@@ -182,7 +182,7 @@ fn restore_state(
     config: &Config,
     node: &mut Node,
     log: &WalReader<StdDisk>,
-    donors: &mut PeerDonors<'_>,
+    repair_sources: &mut PeerRepairSources<'_>,
     clocks: &Clocks,
 ) -> anyhow::Result<(Checkpoints, [LogIndex; 2])> {
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
@@ -195,7 +195,7 @@ fn restore_state(
     let saved = [folded.model.applied(), folded.views.applied()];
     let history = history(&config.data, log);
     let fold = |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
-    let (folded, seen) = state::restore((&history, commit), folded, donors, fold).context("fold the log")?;
+    let (folded, seen) = state::restore((&history, commit), folded, repair_sources, fold).context("fold the log")?;
     node.restore(folded, seen.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");

@@ -28,7 +28,7 @@ const MORE_THAN_RAW: u64 = 1 << 16;
 const STATES: &str = "states";
 
 /// A host that has chapters.
-pub trait Donor {
+pub trait RepairSource {
     /// Which one.
     fn host(&self) -> HostId;
 
@@ -83,7 +83,7 @@ pub enum FetchError {
 /// missing. Of one that may wait, only the seal is fetched.
 fn chapter<D: Disk>(
     (disk, data): (&D, &Path),
-    donor: &mut dyn Donor,
+    repair_source: &mut dyn RepairSource,
     (hash, before): (Hash, Option<&Seal>),
     may_wait: impl Fn(&Seal) -> bool,
 ) -> Result<Seal, FetchError> {
@@ -92,22 +92,22 @@ fn chapter<D: Disk>(
     let seal = match here.filter(|seal| seal.hash() == hash) {
         Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => return Ok(seal),
         Some(seal) => seal,
-        None => seal(donor, number, hash)?,
+        None => seal(repair_source, number, hash)?,
     };
     if may_wait(&seal) && seal.follows(before) {
         chapter::await_files(disk, data, &seal)?;
         return Ok(seal);
     }
     for each in Part::ALL {
-        part((disk, data), donor, (&seal, each))?;
+        part((disk, data), repair_source, (&seal, each))?;
     }
     chapter::install(disk, data, &seal, before)?;
     Ok(seal)
 }
 
 /// The seal of a chapter, which must have this hash.
-pub fn seal(donor: &mut dyn Donor, chapter: ChapterNumber, hash: Hash) -> Result<Seal, FetchError> {
-    let asked = donor.file(chapter, chapter::SEAL, 0);
+pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: Hash) -> Result<Seal, FetchError> {
+    let asked = repair_source.file(chapter, chapter::SEAL, 0);
     let bytes = asked.map_err(|source| FetchError::Ask { chapter, source })?.data;
     let seal = Seal::decode(&bytes).map_err(|source| FetchError::Seal { chapter, source })?;
     if seal.hash() != hash || seal.chapter != chapter {
@@ -120,7 +120,7 @@ pub fn seal(donor: &mut dyn Donor, chapter: ChapterNumber, hash: Hash) -> Result
 /// has erased it.
 pub fn part<D: Disk>(
     (disk, data): (&D, &Path),
-    donor: &mut dyn Donor,
+    repair_source: &mut dyn RepairSource,
     (seal, part): (&Seal, Part),
 ) -> Result<(), FetchError> {
     let raw = seal.parts.get(part.place()).map_or(0, |summary| summary.raw);
@@ -128,8 +128,8 @@ pub fn part<D: Disk>(
     let mut staged = None;
     let mut offset = 0;
     loop {
-        let FilePart { data: bytes, length } = match donor.file(chapter, file, offset) {
-            Err(BulkError::Refused { .. }) if staged.is_none() && is_erased(donor, chapter, part) => {
+        let FilePart { data: bytes, length } = match repair_source.file(chapter, file, offset) {
+            Err(BulkError::Refused { .. }) if staged.is_none() && is_erased(repair_source, chapter, part) => {
                 return Ok(chapter::unstage(disk, data, chapter, part)?);
             }
             asked => asked.map_err(|source| FetchError::Ask { chapter, source })?,
@@ -151,9 +151,9 @@ pub fn part<D: Disk>(
 
 /// Whether the other host lacks the file because it was erased: then the chapter is complete
 /// without it. A lost file must not pass for an erased one.
-fn is_erased(donor: &mut dyn Donor, chapter: ChapterNumber, part: Part) -> bool {
+fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part: Part) -> bool {
     part.is_erasable()
-        && donor.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::says_erased(&note.data, part))
+        && repair_source.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::says_erased(&note.data, part))
 }
 
 /// A part of a chapter's file for another host. The name comes from there: only the names of a

@@ -27,7 +27,7 @@ use log_format::state::{self, Header, Reader, SavedError};
 use log_format::verify;
 use log_format::wal::WalReader;
 
-use super::fetch::{self, Donor};
+use super::fetch::{self, RepairSource};
 
 /// Repairs at one start: more than a log has chapters in a human life.
 const MAX_REPAIRS: u32 = 1_000_000;
@@ -58,9 +58,9 @@ pub struct Mended {
 }
 
 /// Hosts that may have what is damaged here.
-pub trait Donors {
+pub trait RepairSources {
     /// One after the other, as far as they can be reached.
-    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_>;
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_>;
 }
 
 /// A chapter that cannot be used.
@@ -99,13 +99,13 @@ pub fn repair<D: Disk>(
     (disk, data): (&D, &Path),
     log: &WalReader<D>,
     first: ChapterNumber,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RepairSources,
 ) -> anyhow::Result<()> {
     let mut repair = Repair { disk, data, log, first, before: None, named: None };
     for _ in 0..MAX_REPAIRS {
         let Some(damaged) = repair.look_on()? else { return Ok(()) };
         tracing::warn!(chapter = %damaged.chapter, damage = %damaged.why, "a chapter is damaged");
-        repair.mend(&damaged, donors)?;
+        repair.mend(&damaged, repair_sources)?;
     }
     bail!("the chapters are damaged in more than {MAX_REPAIRS} places: replace the disk")
 }
@@ -115,17 +115,17 @@ pub fn repair<D: Disk>(
 pub(crate) fn mend<D: Disk>(
     history: &History<D>,
     only: Option<&[ChapterNumber]>,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RepairSources,
 ) -> (Mended, anyhow::Result<()>) {
     let mut mended = Mended { lacking: None, has_changed: false };
-    let result = mend_all(history, only, donors, &mut mended);
+    let result = mend_all(history, only, repair_sources, &mut mended);
     (mended, result)
 }
 
 fn mend_all<D: Disk>(
     history: &History<D>,
     only: Option<&[ChapterNumber]>,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RepairSources,
     mended: &mut Mended,
 ) -> anyhow::Result<()> {
     let ((disk, data), seals) = (history.place(), history.seals()?);
@@ -147,17 +147,17 @@ fn mend_all<D: Disk>(
             damaged.extend((!is_noted).then_some((seal, before, damage)));
         }
     }
-    let mut others = (!damaged.is_empty()).then(|| donors.each()).into_iter().flatten();
+    let mut others = (!damaged.is_empty()).then(|| repair_sources.each()).into_iter().flatten();
     while !damaged.is_empty()
-        && let Some(mut donor) = others.next()
+        && let Some(mut repair_source) = others.next()
     {
-        fetch::past_states(history, &mut *donor);
+        fetch::past_states(history, &mut *repair_source);
         let before = damaged.len();
         damaged.retain(|(seal, before, damage)| {
             let fetched = damage
                 .parts
                 .iter()
-                .try_for_each(|part| fetch::part((disk, data), &mut *donor, (seal, *part)));
+                .try_for_each(|part| fetch::part((disk, data), &mut *repair_source, (seal, *part)));
             fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
         });
         mended.has_changed |= damaged.len() < before;
@@ -213,7 +213,7 @@ impl<D: Disk> Repair<'_, D> {
         self.before.as_ref().map_or(LogIndex::default(), |seal| seal.last.index)
     }
 
-    fn mend(&mut self, damaged: &Damaged, donors: &mut dyn Donors) -> anyhow::Result<()> {
+    fn mend(&mut self, damaged: &Damaged, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
         let chapter = damaged.chapter;
         if let Some(seal) = damaged.seal.as_ref().filter(|_| is_of_note(&damaged.why))
             && chapter::note_again(self.disk, self.data, seal, self.before.as_ref())?
@@ -226,8 +226,8 @@ impl<D: Disk> Repair<'_, D> {
             tracing::warn!(%chapter, "the log still has the chapter's entries; it is sealed again");
             return Ok(());
         }
-        for mut donor in donors.each() {
-            match self.fetch(damaged, &mut *donor) {
+        for mut repair_source in repair_sources.each() {
+            match self.fetch(damaged, &mut *repair_source) {
                 Ok(()) => {
                     tracing::warn!(%chapter, "the chapter was damaged and is whole again");
                     return Ok(());
@@ -244,25 +244,25 @@ impl<D: Disk> Repair<'_, D> {
         )
     }
 
-    fn fetch(&mut self, damaged: &Damaged, donor: &mut dyn Donor) -> anyhow::Result<()> {
+    fn fetch(&mut self, damaged: &Damaged, repair_source: &mut dyn RepairSource) -> anyhow::Result<()> {
         let (seal, parts) = match &damaged.seal {
             Some(seal) => (seal.clone(), damaged.parts.clone()),
             None => {
-                let hash = self.hash_of(donor, damaged.chapter)?;
-                let seal = fetch::seal(donor, damaged.chapter, hash)?;
+                let hash = self.hash_of(repair_source, damaged.chapter)?;
+                let seal = fetch::seal(repair_source, damaged.chapter, hash)?;
                 let damage = chapter::damage(self.disk, self.data, &seal)?;
                 (seal, damage.map(|damage| damage.parts).unwrap_or_default())
             }
         };
         for part in parts {
-            fetch::part((self.disk, self.data), donor, (&seal, part))?;
+            fetch::part((self.disk, self.data), repair_source, (&seal, part))?;
         }
         Ok(chapter::install(self.disk, self.data, &seal, self.before.as_ref())?)
     }
 
     /// The hash that the chapter's seal must have. The log names it, or it follows from the nearest
     /// later seal that is here: each seal names its predecessor.
-    fn hash_of(&mut self, donor: &mut dyn Donor, chapter: ChapterNumber) -> anyhow::Result<Hash> {
+    fn hash_of(&mut self, repair_source: &mut dyn RepairSource, chapter: ChapterNumber) -> anyhow::Result<Hash> {
         let named = self.named()?;
         let newest = named.keys().next_back().copied().unwrap_or_default().max(next(chapter));
         let mut at = chapter;
@@ -282,7 +282,7 @@ impl<D: Disk> Repair<'_, D> {
             at = next(at);
         };
         while chapter < at {
-            hash = fetch::seal(donor, at, hash)?.previous;
+            hash = fetch::seal(repair_source, at, hash)?.previous;
             at = previous(at);
         }
         Ok(hash)

@@ -17,7 +17,7 @@ use projections::projection::Folded;
 use super::{ahead_of, expired_at, newest, write};
 use crate::HaltReason;
 use crate::seal::fetch;
-use crate::seal::repair::{Donors, repair};
+use crate::seal::repair::{RepairSources, repair};
 
 /// Where the state that is folded on has come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub enum Origin {
 pub fn restore<D: Disk, T>(
     (history, commit): (&History<D>, LogIndex),
     checkpoint: Folded,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RepairSources,
     mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
 ) -> anyhow::Result<(Folded, T)> {
     let mut from = |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
@@ -47,11 +47,11 @@ pub fn restore<D: Disk, T>(
         return Err(error);
     }
     tracing::warn!(error = format!("{error:#}"), "asking the other hosts for a saved state");
-    fetch::state_of_a_voter(history, donors, commit);
+    fetch::state_of_a_voter(history, repair_sources, commit);
     if let Ok(restored) = from(own(), Origin::Log) {
         return Ok(restored);
     }
-    repair(history.place(), history.wal(), ChapterNumber::default(), donors)?;
+    repair(history.place(), history.wal(), ChapterNumber::default(), repair_sources)?;
     let whole = from(own(), Origin::Log);
     if whole.as_ref().err().and_then(expired_at).is_none() {
         return whole;

@@ -19,8 +19,8 @@ use log_format::disk::StdDisk;
 use log_format::history::History;
 use log_format::ids::HostId;
 use log_format::seal::Seal;
-use node::seal::fetch::{Donor, FetchOrder, Fetcher};
-use node::seal::repair::Donors;
+use node::seal::fetch::{RepairSource, FetchOrder, Fetcher};
+use node::seal::repair::RepairSources;
 use node::state::{Housekeeping, HousekeepingResult, SaveOrder, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder, seal};
 use tokio::runtime::Handle;
@@ -161,9 +161,9 @@ impl ChapterWorker {
             self.count_awaited();
         }
         let held = self.host.views().attacks.parts();
-        let donors = &mut Others { worker: self, first: None };
+        let repair_sources = &mut Others { worker: self, first: None };
         let HousekeepingResult { answer, result } =
-            housekeeping.work(&mut HousekeepingContext { history: &self.history, donors, held: &held, pause: &mut gently() });
+            housekeeping.work(&mut HousekeepingContext { history: &self.history, repair_sources, held: &held, pause: &mut gently() });
         if matches!(housekeeping, Housekeeping::Mend(_)) {
             self.count_awaited();
         }
@@ -199,9 +199,9 @@ impl ChapterWorker {
     /// Fetches a snapshot from the first host that has it.
     fn fetch(&self, order: &FetchOrder) -> anyhow::Result<Input> {
         let (mut fetcher, mut failure) = (Fetcher::default(), anyhow!("no other host answers"));
-        for mut donor in (Others { worker: self, first: Some(order.from) }).each() {
+        for mut repair_source in (Others { worker: self, first: Some(order.from) }).each() {
             failure = loop {
-                match fetcher.step(&self.history, order, &mut *donor) {
+                match fetcher.step(&self.history, order, &mut *repair_source) {
                     Ok(Some(fetched)) => return Ok(fetched),
                     Ok(None) => {}
                     Err(error) => break error,
@@ -220,17 +220,17 @@ struct Others<'a> {
     first: Option<HostId>,
 }
 
-impl Donors for Others<'_> {
-    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_> {
+impl RepairSources for Others<'_> {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         let ChapterWorker { host, tokio, .. } = self.worker;
         let mut known = Vec::from_iter(host.peers());
         known.sort_by_key(|(peer, _)| Some(*peer) != self.first);
         Box::new(known.into_iter().filter_map(|(peer, address)| {
             let connected = tokio.block_on(host.connect(peer, address));
             let warn = |error| tracing::warn!(%peer, error = format!("{error:#}"), "cannot connect to peer");
-            let donor: Box<dyn Donor> =
+            let repair_source: Box<dyn RepairSource> =
                 Box::new(Connected { client: connected.map_err(warn).ok()?, tokio: tokio.clone() });
-            Some(donor)
+            Some(repair_source)
         }))
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct Fetched {
 }
 
 /// Sources for the records of a damaged batch.
-pub(crate) trait Donors {
+pub(crate) trait RecordSources {
     /// Asks one host after the other, until an answer restores the same bytes.
     fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_>;
 }
@@ -50,13 +50,13 @@ pub(crate) fn open(
     data: &Path,
     setup: impl Fn(Incarnation) -> WalSetup,
     founders: ConfState,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
     let (disk, directory) = (Arc::new(StdDisk), DataDirectory::open(data));
     let incarnation = directory.incarnation()?;
     let opened = match Wal::open(Arc::clone(&disk), data, setup(incarnation)) {
         Err(RecoverError::Corrupt(_) | RecoverError::Suspect(_)) => {
-            repair(data, &setup(incarnation).identity, donors)?;
+            repair(data, &setup(incarnation).identity, repair_sources)?;
             Wal::open(Arc::clone(&disk), data, setup(incarnation))
         }
         opened => opened,
@@ -109,14 +109,14 @@ fn report(wal: &Wal<StdDisk>, found: &Recovered) {
 }
 
 /// Repairs a log until it opens. The error says what cannot be repaired.
-fn repair(data: &Path, identity: &WalIdentity, donors: &mut dyn Donors) -> anyhow::Result<()> {
+fn repair(data: &Path, identity: &WalIdentity, repair_sources: &mut dyn RecordSources) -> anyhow::Result<()> {
     for _ in 0..MAX_REPAIRS {
         let Some(order) = repair::find(&StdDisk, data, identity)? else {
             return Ok(());
         };
         match order.need {
             RepairInput::Nothing => repair::apply(&StdDisk, data, identity, &order, (&[], &[]))?,
-            RepairInput::Records(need) => repair_records(data, identity, &order, need, donors)?,
+            RepairInput::Records(need) => repair_records(data, identity, &order, need, repair_sources)?,
         }
         tracing::warn!(damage = %order.damage, "repaired the log");
     }
@@ -128,12 +128,12 @@ fn repair_records(
     identity: &WalIdentity,
     order: &RepairRequest,
     need: NeededRecords,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<()> {
     // A batch that holds only members can be restored without other hosts.
     let own = Fetched { entries: Vec::new(), members: Vec::new() };
     let own = need.entries.is_none().then_some(own);
-    for Fetched { entries, members } in own.into_iter().chain(donors.ask(need)) {
+    for Fetched { entries, members } in own.into_iter().chain(repair_sources.ask(need)) {
         match repair::apply(&StdDisk, data, identity, order, (&entries, &members)) {
             Err(RepairError::NotReproduced { .. } | RepairError::Entries { .. }) => {}
             repaired => return repaired.context("repair the log"),
@@ -159,7 +159,7 @@ mod tests {
 
     struct Peer(Vec<Vec<LogEntry>>);
 
-    impl Donors for Peer {
+    impl RecordSources for Peer {
         fn ask(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
             Box::new(self.0.drain(..).map(|entries| Fetched { entries, members: Vec::new() }))
         }

@@ -12,7 +12,7 @@ use log_format::seal::Seal;
 use log_format::wal::LogPosition;
 use projections::projection::Folded;
 
-use super::{Donor, states};
+use super::{RepairSource, states};
 use crate::Input;
 use crate::seal::repair::first_needed;
 
@@ -47,16 +47,16 @@ impl Fetcher {
         &mut self,
         history: &History<D>,
         order: &FetchOrder,
-        donor: &mut dyn Donor,
+        repair_source: &mut dyn RepairSource,
     ) -> anyhow::Result<Option<Input>> {
-        if self.state.is_none() && !self.asked.contains(&donor.host()) {
-            self.asked.push(donor.host());
-            self.state = newest_state(history, order, donor);
+        if self.state.is_none() && !self.asked.contains(&repair_source.host()) {
+            self.asked.push(repair_source.host());
+            self.state = newest_state(history, order, repair_source);
         }
         if let Some(hash) = order.seals.get(self.seals.len()) {
             let needed = self.state.as_ref().map(|(chapter, _)| first_needed(*chapter)).unwrap_or_default();
             let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
-            self.seals.push(super::chapter(history.place(), donor, (*hash, self.seals.last()), may_wait)?);
+            self.seals.push(super::chapter(history.place(), repair_source, (*hash, self.seals.last()), may_wait)?);
             return Ok(None);
         }
         let folded = self.state.as_ref().map_or(order.applied, |(_, state)| state.applied());
@@ -77,20 +77,20 @@ impl Fetcher {
 fn newest_state<D: Disk>(
     history: &History<D>,
     order: &FetchOrder,
-    donor: &mut dyn Donor,
+    repair_source: &mut dyn RepairSource,
 ) -> Option<(ChapterNumber, Box<Folded>)> {
-    let seal_of = |donor: &mut dyn Donor, chapter: ChapterNumber| {
+    let seal_of = |repair_source: &mut dyn RepairSource, chapter: ChapterNumber| {
         let hash = order.seals.get(usize::try_from(chapter.get()).ok()?.checked_sub(1)?)?;
-        super::seal(donor, chapter, *hash).ok()
+        super::seal(repair_source, chapter, *hash).ok()
     };
-    let newest = seal_of(donor, ChapterNumber::new(order.seals.len() as u64))?;
-    if donor.host() != order.from && !newest.members.voters.contains(&donor.host()) {
+    let newest = seal_of(repair_source, ChapterNumber::new(order.seals.len() as u64))?;
+    if repair_source.host() != order.from && !newest.members.voters.contains(&repair_source.host()) {
         return None;
     }
-    states::offered(donor).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
+    states::offered(repair_source).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
         let last =
-            seal_of(donor, name.chapter).map(|seal| seal.last.index).filter(|last| order.applied < *last)?;
-        let (_, state) = states::state(history, donor, name, &|header| header.last == last).ok()?;
+            seal_of(repair_source, name.chapter).map(|seal| seal.last.index).filter(|last| order.applied < *last)?;
+        let (_, state) = states::state(history, repair_source, name, &|header| header.last == last).ok()?;
         Some((name.chapter, Box::new(state)))
     })
 }

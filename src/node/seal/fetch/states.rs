@@ -7,8 +7,8 @@ use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::state::{self, Header, Name, Reader};
 use projections::projection::Folded;
 
-use super::{Donor, STATES};
-use crate::seal::repair::Donors;
+use super::{RepairSource, STATES};
+use crate::seal::repair::RepairSources;
 use crate::state::load;
 
 /// The largest file: twice a state with a million blocks and a full attack log.
@@ -21,15 +21,15 @@ pub(crate) fn voters<D: Disk>(history: &History<D>) -> Vec<HostId> {
 }
 
 /// The states that a host has, the oldest first. A host of an earlier version has none.
-pub(super) fn offered(donor: &mut dyn Donor) -> Vec<Name> {
-    let text = donor.file(ChapterNumber::default(), STATES, 0).map(|part| part.data).unwrap_or_default();
+pub(super) fn offered(repair_source: &mut dyn RepairSource) -> Vec<Name> {
+    let text = repair_source.file(ChapterNumber::default(), STATES, 0).map(|part| part.data).unwrap_or_default();
     String::from_utf8_lossy(&text).lines().filter_map(Name::parse).collect()
 }
 
 /// Fetches a state, and keeps it if it can be read and fits.
 pub(crate) fn state<D: Disk>(
     history: &History<D>,
-    donor: &mut dyn Donor,
+    repair_source: &mut dyn RepairSource,
     name: Name,
     fits: &dyn Fn(&Header) -> bool,
 ) -> anyhow::Result<(Header, Folded)> {
@@ -37,7 +37,7 @@ pub(crate) fn state<D: Disk>(
     let mut fetch = || {
         let (file, mut offset) = (state::stage(disk, data)?, 0);
         loop {
-            let part = donor.file(name.chapter, name.extension(), offset)?;
+            let part = repair_source.file(name.chapter, name.extension(), offset)?;
             file.write_at(offset, &part.data)?;
             offset += part.data.len() as u64;
             ensure!(offset.max(part.length) <= MAX_FILE_BYTES, "it is too large");
@@ -59,28 +59,28 @@ pub(crate) fn state<D: Disk>(
 /// Fetches the newest whole state up to this entry from the first voter that has one.
 pub(crate) fn state_of_a_voter<D: Disk>(
     history: &History<D>,
-    donors: &mut dyn Donors,
+    repair_sources: &mut dyn RepairSources,
     upto: LogIndex,
 ) -> Option<Header> {
     let (voters, mut seals) = (voters(history), history.seals().ok()?);
     seals.retain(|seal| seal.last.index <= upto);
-    donors.each().filter(|donor| voters.contains(&donor.host())).find_map(|mut donor| {
-        offered(&mut *donor).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
+    repair_sources.each().filter(|repair_source| voters.contains(&repair_source.host())).find_map(|mut repair_source| {
+        offered(&mut *repair_source).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
             let last = seals.iter().rfind(|seal| seal.chapter == name.chapter)?.last.index;
-            state(history, &mut *donor, name, &|header| header.last == last).ok().map(|(header, _)| header)
+            state(history, &mut *repair_source, name, &|header| header.last == last).ok().map(|(header, _)| header)
         })
     })
 }
 
 /// Fetches the older states that this host lacks. Without them it only shows less of the past.
-pub(crate) fn past_states<D: Disk>(history: &History<D>, donor: &mut dyn Donor) {
+pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
     let (disk, data) = history.place();
     let own = state::list(disk, data).unwrap_or_default();
-    let Some(newest) = own.last().filter(|_| voters(history).contains(&donor.host())) else { return };
+    let Some(newest) = own.last().filter(|_| voters(history).contains(&repair_source.host())) else { return };
     let is_lacking =
         |name: &Name| name.chapter < newest.chapter && own.iter().all(|own| own.chapter != name.chapter);
-    for name in offered(donor).into_iter().rev().filter(is_lacking) {
-        if state(history, donor, name, &|_| true).is_err() {
+    for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
+        if state(history, repair_source, name, &|_| true).is_err() {
             return;
         }
     }

@@ -31,13 +31,13 @@ struct Others(Vec<PathBuf>);
 
 struct Folder(PathBuf);
 
-impl Donors for Others {
-    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_> {
-        Box::new(self.0.iter().map(|data| Box::new(Folder(data.clone())) as Box<dyn Donor>))
+impl RepairSources for Others {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
+        Box::new(self.0.iter().map(|data| Box::new(Folder(data.clone())) as Box<dyn RepairSource>))
     }
 }
 
-impl Donor for Folder {
+impl RepairSource for Folder {
     fn host(&self) -> HostId {
         HostId::new(2)
     }
@@ -191,8 +191,8 @@ impl Host {
         crate::seal::seal(&StdDisk, &self.data, (CLUSTER, &history), &order, &mut || {}).unwrap()
     }
 
-    fn repair(&self, donors: &mut Others) -> anyhow::Result<()> {
-        repair((&StdDisk, &self.data), &self.wal.reader(), ChapterNumber::default(), donors)
+    fn repair(&self, repair_sources: &mut Others) -> anyhow::Result<()> {
+        repair((&StdDisk, &self.data), &self.wal.reader(), ChapterNumber::default(), repair_sources)
     }
 
     /// Every chapter is sound and can be read.

@@ -2,7 +2,7 @@
 
 use consensus::rt::bulk::{BulkClient, BulkError, FilePart};
 use log_format::ids::{ChapterNumber, HostId};
-use node::seal::fetch::Donor;
+use node::seal::fetch::RepairSource;
 use tokio::runtime::Handle;
 
 /// A connection to another host.
@@ -11,7 +11,7 @@ pub(in crate::runtime) struct Connected {
     pub(in crate::runtime) tokio: Handle,
 }
 
-impl Donor for Connected {
+impl RepairSource for Connected {
     fn host(&self) -> HostId {
         self.client.host()
     }

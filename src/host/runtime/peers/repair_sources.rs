@@ -8,16 +8,16 @@ use consensus::rt::bulk::BulkClient;
 use log_format::ids::{HostId, LogIndex};
 use log_format::repair::NeededRecords;
 use log_format::wal::{ConfState, LogEntry, WalIdentity};
-use node::seal::fetch::Donor;
+use node::seal::fetch::RepairSource;
 use tokio::runtime::Runtime;
 
 use crate::runtime::identity::{Addresses, CertificateFiles};
 use crate::runtime::storage::chapters::fetch::Connected;
 use crate::runtime::storage::data_dir::DataDirectory;
-use crate::runtime::storage::log::{Donors, Fetched};
+use crate::runtime::storage::log::{RecordSources, Fetched};
 
 /// The other hosts, as sources for damaged data.
-pub(crate) struct PeerDonors<'a> {
+pub(crate) struct PeerRepairSources<'a> {
     identity: WalIdentity,
     files: CertificateFiles,
     peers: Vec<(HostId, SocketAddr)>,
@@ -25,7 +25,7 @@ pub(crate) struct PeerDonors<'a> {
     tokio: &'a Runtime,
 }
 
-impl<'a> PeerDonors<'a> {
+impl<'a> PeerRepairSources<'a> {
     pub(crate) fn new(config: &Config, identity: WalIdentity, tokio: &'a Runtime) -> Self {
         let remembered = DataDirectory::open(&config.data).members();
         Self {
@@ -52,7 +52,7 @@ async fn fetch(mut client: BulkClient, mut next: LogIndex, last: LogIndex) -> an
     Ok(entries)
 }
 
-impl Donors for PeerDonors<'_> {
+impl RecordSources for PeerRepairSources<'_> {
     fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
         let members = vec![self.first_members.clone()];
         let Some(range) = need.entries else { return Box::new(std::iter::empty()) };
@@ -72,16 +72,16 @@ impl Donors for PeerDonors<'_> {
     }
 }
 
-impl node::seal::repair::Donors for PeerDonors<'_> {
-    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_> {
+impl node::seal::repair::RepairSources for PeerRepairSources<'_> {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         let this = &*self;
         let reached = this.peers.iter().filter_map(move |(peer, address)| {
             tracing::info!(%peer, "fetching the damaged parts of a chapter");
             let connected = this.tokio.block_on(this.connect(*peer, *address));
             let client =
                 connected.map_err(|error| tracing::warn!(%peer, %error, "cannot connect to peer")).ok()?;
-            let donor: Box<dyn Donor> = Box::new(Connected { client, tokio: this.tokio.handle().clone() });
-            Some(donor)
+            let repair_source: Box<dyn RepairSource> = Box::new(Connected { client, tokio: this.tokio.handle().clone() });
+            Some(repair_source)
         });
         Box::new(reached)
     }

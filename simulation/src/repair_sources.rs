@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use consensus::rt::bulk::{BulkError, FilePart};
 use log_format::disk::MemoryDisk;
 use log_format::ids::{ChapterNumber, HostId};
-use node::seal::fetch::{Donor, file_part};
-use node::seal::repair::Donors;
+use node::seal::fetch::{RepairSource, file_part};
+use node::seal::repair::RepairSources;
 
 /// Maximum size of a response: more than most files of a run, and less than some.
 const AT_ONCE: usize = 8 << 10;
@@ -23,13 +23,13 @@ pub(crate) struct Running {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Others(pub(crate) Vec<Running>);
 
-impl Donors for Others {
-    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn Donor>> + '_> {
-        Box::new(self.0.iter().map(|running| Box::new(running.clone()) as Box<dyn Donor>))
+impl RepairSources for Others {
+    fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
+        Box::new(self.0.iter().map(|running| Box::new(running.clone()) as Box<dyn RepairSource>))
     }
 }
 
-impl Donor for Running {
+impl RepairSource for Running {
     fn host(&self) -> HostId {
         self.host
     }
