@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
 pub use log_format::event::OutsideAddress;
-use log_format::event::{HostEncryption, Lane, PortRange, Protocol, TunnelKey};
+use log_format::event::{HostEncryption, KeySlot, PortRange, Protocol, TunnelKey};
 use log_format::ids::{HostId, VpsId};
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +78,8 @@ pub struct EncryptedPeer {
     /// Its keys; none while it cannot encrypt.
     pub keys: Vec<TunnelKey>,
     /// The lane by which it sends to this host; `None`: it sends in clear text.
-    pub lane: Option<Lane>,
+    #[serde(rename = "lane")]
+    pub key_slot: Option<KeySlot>,
     /// Whether both hosts have reported that they encrypt.
     pub refuses_clear: bool,
 }

@@ -73,11 +73,11 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
         return not_run("syscalls", "strace is not installed");
     }
     let points = chosen(all_points());
-    let lanes = PARALLEL.min(points.len().div_ceil(FEW));
+    let writers = PARALLEL.min(points.len().div_ceil(FEW));
     let points = Mutex::new(points.into_iter());
     let counts: Vec<Counts> = thread::scope(|scope| {
-        let lanes: Vec<_> = (0..lanes).map(|_| scope.spawn(|| try_points(&points))).collect();
-        lanes.into_iter().map(|lane| lane.join().unwrap()).collect()
+        let writers: Vec<_> = (0..writers).map(|_| scope.spawn(|| try_points(&points))).collect();
+        writers.into_iter().map(|writer| writer.join().unwrap()).collect()
     });
     let sum = |count: fn(&Counts) -> usize| counts.iter().map(count).sum::<usize>();
     println!(
@@ -111,34 +111,34 @@ fn chosen(points: Vec<Point>) -> Vec<Point> {
 }
 
 fn try_points(points: &Mutex<impl Iterator<Item = Point>>) -> Counts {
-    let mut lane = Lane { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
+    let mut writer = WritingHost { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
     let mut counts = Counts::default();
     loop {
         let point = points.lock().unwrap().next();
         let Some(point) = point else { break };
         counts.points += 1;
         counts.ended += usize::from(match point.log {
-            Log::Kept => lane.try_point(point),
+            Log::Kept => writer.try_point(point),
             Log::Fresh => {
-                let mut fresh = Lane { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
+                let mut fresh = WritingHost { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
                 let ended = fresh.try_point(point);
                 counts.acknowledged += fresh.acknowledged.len();
                 ended
             }
         });
     }
-    counts.acknowledged += lane.acknowledged.len();
+    counts.acknowledged += writer.acknowledged.len();
     counts
 }
 
 /// A host and the writes that it has acknowledged.
-struct Lane {
+struct WritingHost {
     cluster: Cluster,
     acknowledged: Vec<Write>,
     written: u32,
 }
 
-impl Lane {
+impl WritingHost {
     /// Returns whether the failure ended the host.
     fn try_point(&mut self, point: Point) -> bool {
         if point.log == Log::Kept && self.written == 0 {

@@ -35,14 +35,15 @@ named! {
 
 /// One of a host's two WireGuard devices. Tunnels use one while the other gets a new key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Lane {
+#[serde(rename = "Lane")]
+pub enum KeySlot {
     /// That of the keys with an even generation.
     Even,
     /// That of the others.
     Odd,
 }
 
-impl Lane {
+impl KeySlot {
     /// Both.
     pub const ALL: [Self; 2] = [Self::Even, Self::Odd];
 
@@ -75,7 +76,8 @@ pub struct TunnelEnd {
     /// The host at the other end.
     pub peer: HostId,
     /// The lane by which this one sends, once the other has answered through it.
-    pub lane: Option<Lane>,
+    #[serde(rename = "lane")]
+    pub key_slot: Option<KeySlot>,
 }
 
 /// What a host sees of its encryption. It is empty while none of its tunnels is to be encrypted.
@@ -97,8 +99,8 @@ impl HostEncryption {
     }
 
     /// The lane by which it sends to a host; `None`: it does not encrypt for that one.
-    pub fn lane_to(&self, peer: HostId) -> Option<Lane> {
-        self.tunnels.iter().find(|end| end.peer == peer)?.lane
+    pub fn key_slot_to(&self, peer: HostId) -> Option<KeySlot> {
+        self.tunnels.iter().find(|end| end.peer == peer)?.key_slot
     }
 }
 
@@ -114,7 +116,7 @@ pub struct EncryptionObserved {
 impl EncryptionObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let peers = |is_encrypted: bool| {
-            let chosen = self.seen.tunnels.iter().filter(move |end| end.lane.is_some() == is_encrypted);
+            let chosen = self.seen.tunnels.iter().filter(move |end| end.key_slot.is_some() == is_encrypted);
             chosen.map(|end| end.peer)
         };
         out.word("host", self.host);

@@ -104,12 +104,12 @@ fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Op
         Encrypt::Never => false,
     };
     let peer = |other: HostId| {
-        let lane = compute.lane_between(other, host);
+        let key_slot = compute.key_slot_between(other, host);
         EncryptedPeer {
             host: other,
             keys: compute.encryption_of(other).map(|seen| seen.keys.clone()).unwrap_or_default(),
-            lane,
-            refuses_clear: lane.is_some() && compute.lane_between(host, other).is_some(),
+            key_slot,
+            refuses_clear: key_slot.is_some() && compute.key_slot_between(host, other).is_some(),
         }
     };
     let wanted = hosts.iter().filter(|(other, address)| *other != host && is_wanted(*address));

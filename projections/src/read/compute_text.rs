@@ -261,7 +261,7 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("{which} to be encrypted, with keys from generation {} on.", set.generation)
         }
         ComputeEvent::EncryptionObserved(observed) => {
-            let encrypted = observed.seen.tunnels.iter().filter(|end| end.lane.is_some()).count();
+            let encrypted = observed.seen.tunnels.iter().filter(|end| end.key_slot.is_some()).count();
             match observed.seen.obstacle {
                 Some(obstacle) => format!("{} {}.", host(observed.host), obstacle_text(obstacle).0),
                 None => format!("{} encrypts {}.", host(observed.host), counted(encrypted as u64, "tunnel")),

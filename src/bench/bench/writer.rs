@@ -36,7 +36,7 @@ const PRODUCERS: [usize; 2] = [1, 64];
 const SLICES: u32 = 8;
 
 /// A measured writer that runs in turns.
-trait Lane {
+trait Contender {
     /// Runs for this time.
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()>;
 }
@@ -58,30 +58,30 @@ impl Measured {
 /// Measures the disk and the writer in turns and prints the results.
 pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Result<()> {
     let folder = Folder::new(folder)?;
-    let mut lanes: Vec<Box<dyn Lane>> = vec![Box::new(RawFile::new(&folder.0)?)];
+    let mut contenders: Vec<Box<dyn Contender>> = vec![Box::new(RawFile::new(&folder.0)?)];
     for producers in PRODUCERS {
-        lanes.push(Box::new(Producers::new(&folder.0, producers)?));
+        contenders.push(Box::new(Producers::new(&folder.0, producers)?));
     }
     let mut measured: Vec<Vec<Measured>> = Vec::new();
     for _ in 0..rounds {
-        let mut round: Vec<Measured> = lanes.iter().map(|_| Measured::default()).collect();
+        let mut round: Vec<Measured> = contenders.iter().map(|_| Measured::default()).collect();
         for _ in 0..SLICES {
-            for (lane, measured) in lanes.iter_mut().zip(&mut round) {
-                lane.run_slice(span / SLICES, measured)?;
+            for (contender, measured) in contenders.iter_mut().zip(&mut round) {
+                contender.run_slice(span / SLICES, measured)?;
             }
         }
         measured.push(round);
     }
-    print_lane("raw-syncs", &mut measured, 0, None);
-    for (lane, producers) in (1..).zip(PRODUCERS) {
+    print_contender("raw-syncs", &mut measured, 0, None);
+    for (contender, producers) in (1..).zip(PRODUCERS) {
         let ratios = measured
             .iter()
-            .filter_map(|round| Some(round.get(lane)?.per_second() / round.first()?.per_second()));
+            .filter_map(|round| Some(round.get(contender)?.per_second() / round.first()?.per_second()));
         let ratio = rounded(median(&ratios.collect::<Vec<_>>()), 3);
-        print_lane(
+        print_contender(
             "writer-events",
             &mut measured,
-            lane,
+            contender,
             Some(WriterMeasurement { producers, ratio_to_raw_syncs: ratio }),
         );
     }
@@ -89,7 +89,7 @@ pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Resul
 }
 
 #[derive(Serialize)]
-struct LaneMeasurement {
+struct ContenderMeasurement {
     #[serde(flatten)]
     writer: Option<WriterMeasurement>,
     per_second: f64,
@@ -105,15 +105,15 @@ struct WriterMeasurement {
 }
 
 /// Prints the medians of a lane's rounds.
-fn print_lane(name: &str, rounds: &mut [Vec<Measured>], lane: usize, writer: Option<WriterMeasurement>) {
+fn print_contender(name: &str, rounds: &mut [Vec<Measured>], contender: usize, writer: Option<WriterMeasurement>) {
     let (mut rates, mut middles, mut slowest) = (Vec::new(), Vec::new(), Vec::new());
-    for round in rounds.iter_mut().filter_map(|round| round.get_mut(lane)) {
+    for round in rounds.iter_mut().filter_map(|round| round.get_mut(contender)) {
         rates.push(round.per_second());
         middles.push(round.times.permille(500).as_secs_f64());
         slowest.push(round.times.permille(990).as_secs_f64());
     }
     let time = |times: &[f64]| micros(Duration::from_secs_f64(median(times)));
-    let measurement = LaneMeasurement {
+    let measurement = ContenderMeasurement {
         writer,
         per_second: rounded(median(&rates), 0),
         rounds: rates.iter().map(|rate| rounded(*rate, 0)).collect(),
@@ -159,7 +159,7 @@ impl RawFile {
     }
 }
 
-impl Lane for RawFile {
+impl Contender for RawFile {
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
         let block = [0x5a; BLOCK];
         let started = Instant::now();
@@ -197,7 +197,7 @@ impl Producers {
     }
 }
 
-impl Lane for Producers {
+impl Contender for Producers {
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
         let mut under_way = VecDeque::with_capacity(self.producers);
         let started = Instant::now();

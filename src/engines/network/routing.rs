@@ -51,7 +51,7 @@ struct Seen {
     routing: Routing,
     links: Vec<Link>,
     taken_ports: Vec<(Protocol, u16)>,
-    lanes: Layout,
+    key_slots: Layout,
 }
 
 impl Kernel {
@@ -84,9 +84,9 @@ impl Kernel {
     pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
         let present = links()?;
         let underlay = Underlay::of(routing, &present)?;
-        let (lanes, encryption) = self.encryptor.plan(routing.encryption.as_ref(), &underlay, &present);
+        let (key_slots, encryption) = self.encryptor.plan(routing.encryption.as_ref(), &underlay, &present);
         let seen =
-            Seen { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), lanes };
+            Seen { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), key_slots };
         let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
         let is_flushed = !has_tables && !self.listing.is_empty();
         let last = self.applied.take().filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
@@ -105,10 +105,10 @@ impl Kernel {
         if is_needed {
             // No tunnel opens its port before the rules guard it.
             let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports)
-                + &rules::of_lanes(&self.table, &seen.lanes, &underlay);
+                + &rules::of_key_slots(&self.table, &seen.key_slots, &underlay);
             self.load(script, last.is_none(), routing)?;
         }
-        let encrypted = wireguard::follow(&seen.lanes, &underlay, &seen.links);
+        let encrypted = wireguard::follow(&seen.key_slots, &underlay, &seen.links);
         self.encryption = encrypted.is_ok().then_some(encryption);
         outcome = outcome.and(encrypted);
         if is_needed || has_tables {

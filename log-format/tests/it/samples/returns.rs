@@ -160,8 +160,8 @@ fn test_calls() -> Vec<Event> {
 fn encryption() -> Vec<Event> {
     let host = HostId::new(4);
     let keys = vec![TunnelKey { generation: 3, public: [0x6b; 32] }];
-    let lanes = (1..).zip([Some(Lane::Even), Some(Lane::Odd), None]);
-    let tunnels = lanes.map(|(peer, lane)| TunnelEnd { peer: HostId::new(peer), lane }).collect();
+    let key_slots = (1..).zip([Some(KeySlot::Even), Some(KeySlot::Odd), None]);
+    let tunnels = key_slots.map(|(peer, key_slot)| TunnelEnd { peer: HostId::new(peer), key_slot }).collect();
     let working = EncryptionObserved { host, seen: HostEncryption { obstacle: None, keys, tunnels } };
     let lacking = EncryptionObstacle::ALL.map(|obstacle| {
         EncryptionObserved { host, seen: HostEncryption { obstacle: Some(obstacle), ..HostEncryption::default() } }

@@ -94,7 +94,7 @@ fn reports() -> Vec<Report> {
         Report::Fraud(VPS),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(VPS)].into()),
         Report::PublicAddresses(Vec::new(), None),
-        super::encryption::sending(TWO, Some(Lane::Odd)),
+        super::encryption::sending(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
         Report::Dialling(VPS, Box::default()),
         Report::TollStop(VPS, Box::default()),

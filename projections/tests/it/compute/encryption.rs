@@ -13,9 +13,9 @@ fn choose(encrypt: Encrypt) -> ComputeCommand {
 }
 
 /// A host with keys that sends to one other by this lane.
-pub(super) fn sending(peer: HostId, lane: Option<Lane>) -> Report {
+pub(super) fn sending(peer: HostId, key_slot: Option<KeySlot>) -> Report {
     let keys = [0, 1].map(|generation| TunnelKey { generation, public: [7; 32] }).into();
-    Report::Encryption(HostEncryption { obstacle: None, keys, tunnels: vec![TunnelEnd { peer, lane }] })
+    Report::Encryption(HostEncryption { obstacle: None, keys, tunnels: vec![TunnelEnd { peer, key_slot }] })
 }
 
 fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
@@ -49,11 +49,11 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
         (cluster.state().tunnels()[0].1, planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear)
     };
     assert_eq!(seen(&cluster), (TunnelState::Clear, false));
-    cluster.report(ONE, sending(TWO, Some(Lane::Odd)));
+    cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
     assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
-    cluster.report(TWO, sending(ONE, Some(Lane::Odd)));
+    cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
     assert_eq!(seen(&cluster), (TunnelState::Encrypted, true));
-    assert!(cluster.report(TWO, sending(ONE, Some(Lane::Odd))).is_empty());
+    assert!(cluster.report(TWO, sending(ONE, Some(KeySlot::Odd))).is_empty());
 
     cluster.grant(ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: None, rotates: true }));
     assert_eq!(planned(&cluster, PUBLIC).unwrap().generation, 3);
@@ -64,7 +64,7 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
         Report::Encryption(HostEncryption {
             obstacle,
             keys: Vec::new(),
-            tunnels: vec![TunnelEnd { peer: ONE, lane: None }],
+            tunnels: vec![TunnelEnd { peer: ONE, key_slot: None }],
         }),
     );
     assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
@@ -92,7 +92,7 @@ fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_e
     cluster.report(TWO, sending(ONE, None));
     let move_to_two = ComputeCommand::Move(cluster.pbx, Some(TWO));
     cluster.refuse(move_to_two.clone(), "cannot_encrypt", "would travel in clear text");
-    cluster.report(ONE, sending(TWO, Some(Lane::Odd)));
-    cluster.report(TWO, sending(ONE, Some(Lane::Odd)));
+    cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
+    cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
     cluster.grant(move_to_two);
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
 use engine_protocol::{EncryptedPeer, Encryption};
-use log_format::event::{EncryptionObstacle, HostEncryption, Lane, Problem, TunnelEnd, TunnelKey};
+use log_format::event::{EncryptionObstacle, HostEncryption, KeySlot, Problem, TunnelEnd, TunnelKey};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ use crate::{program, records};
 /// The age at which the newer key gets a successor.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// How long a lane may be without an answer, as while its peers are set, until a tunnel leaves it.
-const LANE_PATIENCE: Duration = Duration::from_secs(10);
+const KEY_SLOT_PATIENCE: Duration = Duration::from_secs(10);
 /// How often a kernel without WireGuard is asked again.
 const KERNEL_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -30,7 +30,8 @@ struct Record {
     keys: Vec<KeyPair>,
     /// When that was made, in seconds since 1970.
     made_at: u64,
-    lanes: BTreeMap<HostId, Lane>,
+    #[serde(rename = "lanes")]
+    key_slots: BTreeMap<HostId, KeySlot>,
 }
 
 /// The host's side of the encryption.
@@ -46,8 +47,8 @@ pub(super) struct Encryptor {
 
 /// What a host knows of one lane to a peer.
 #[derive(Clone, Copy)]
-struct Way {
-    lane: Lane,
+struct KeySlotState {
+    key_slot: KeySlot,
     /// That of the older of the two hosts' keys.
     generation: u32,
     answer: Answer,
@@ -76,7 +77,7 @@ impl Encryptor {
             obstacle,
             keys: Vec::new(),
             tunnels: tunnels
-                .map(|peer| TunnelEnd { peer, lane: self.record.lanes.get(&peer).copied() })
+                .map(|peer| TunnelEnd { peer, key_slot: self.record.key_slots.get(&peer).copied() })
                 .collect(),
         };
         let Some(wanted) = possible else { return (Layout::default(), seen) };
@@ -95,7 +96,7 @@ impl Encryptor {
             return Some(EncryptionObstacle::Kernel);
         }
         // An address that is gone for a moment must not end the encryption.
-        (underlay.local.is_none() && self.record.lanes.is_empty()).then_some(EncryptionObstacle::Address)
+        (underlay.local.is_none() && self.record.key_slots.is_empty()).then_some(EncryptionObstacle::Address)
     }
 
     /// A new key counts only once it is on the disk. A lane counts at once, since calls need it.
@@ -105,12 +106,12 @@ impl Encryptor {
         underlay: &Underlay,
         links: &[Link],
     ) -> Result<(), Problem> {
-        let lanes = match wanted {
-            Some(wanted) => self.choose_lanes(wanted, underlay, links)?,
+        let key_slots = match wanted {
+            Some(wanted) => self.choose_key_slots(wanted, underlay, links)?,
             None => BTreeMap::new(),
         };
-        if lanes != self.record.lanes || self.problem.is_some() {
-            self.record.lanes = lanes;
+        if key_slots != self.record.key_slots || self.problem.is_some() {
+            self.record.key_slots = key_slots;
             records::write(&self.path, &self.record)?;
         }
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -120,7 +121,7 @@ impl Encryptor {
         }
         let mut record = Record { made_at: now, ..self.record.clone() };
         for generation in due {
-            record.keys.retain(|pair| Lane::of(pair.key.generation) != Lane::of(generation));
+            record.keys.retain(|pair| KeySlot::of(pair.key.generation) != KeySlot::of(generation));
             record.keys.push(KeyPair::generate(generation)?);
         }
         records::write(&self.path, &record)?;
@@ -128,30 +129,30 @@ impl Encryptor {
         Ok(())
     }
 
-    fn choose_lanes(
+    fn choose_key_slots(
         &mut self,
         wanted: &Encryption,
         underlay: &Underlay,
         links: &[Link],
-    ) -> Result<BTreeMap<HostId, Lane>, Problem> {
+    ) -> Result<BTreeMap<HostId, KeySlot>, Problem> {
         let answers = wireguard::ask(&self.layout(wanted, underlay), underlay, links)?;
         let unanswered_before = std::mem::take(&mut self.unanswered_since);
-        let mut lanes = BTreeMap::new();
+        let mut key_slots = BTreeMap::new();
         for peer in wanted.peers.iter().filter(|peer| !peer.keys.is_empty()) {
-            let ways = self.record.ways_to(peer, &answers);
-            let present = self.record.lanes.get(&peer.host).copied();
+            let states = self.record.slot_states(peer, &answers);
+            let present = self.record.key_slots.get(&peer.host).copied();
             let mut has_failed = false;
             // Without a network there is no tunnel to ask through, as at a shutdown.
             let is_asked = underlay.peers.contains_key(&peer.host);
-            if is_asked && ways.iter().any(|way| Some(way.lane) == present && way.answer == Answer::Missing) {
+            if is_asked && states.iter().any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing) {
                 let since = unanswered_before.get(&peer.host).copied().unwrap_or_else(Instant::now);
                 self.unanswered_since.insert(peer.host, since);
-                has_failed = LANE_PATIENCE <= since.elapsed();
+                has_failed = KEY_SLOT_PATIENCE <= since.elapsed();
             }
-            let chosen = choose_lane(present, has_failed, &ways, peer.lane.is_some());
-            lanes.extend(chosen.map(|lane| (peer.host, lane)));
+            let chosen = choose_key_slot(present, has_failed, &states, peer.key_slot.is_some());
+            key_slots.extend(chosen.map(|key_slot| (peer.host, key_slot)));
         }
-        Ok(lanes)
+        Ok(key_slots)
     }
 
     fn layout(&self, wanted: &Encryption, underlay: &Underlay) -> Layout {
@@ -162,7 +163,7 @@ impl Encryptor {
                 host: peer.host,
                 address: underlay.peers.get(&peer.host).copied().filter(is_of_own_family)?,
                 keys: peer.keys.clone(),
-                lane: self.record.lanes.get(&peer.host).copied(),
+                key_slot: self.record.key_slots.get(&peer.host).copied(),
                 refuses_clear: peer.refuses_clear,
             })
         };
@@ -180,35 +181,35 @@ impl Record {
         };
         let next = newest.saturating_add(1);
         let is_old = ROTATION_INTERVAL.as_secs() <= now.abs_diff(self.made_at);
-        let of_peers = wanted.peers.iter().filter_map(|peer| peer.lane);
-        let used = BTreeSet::from_iter(self.lanes.values().copied().chain(of_peers));
-        let is_due = (is_old || newest < wanted.generation) && !used.contains(&Lane::of(next));
+        let of_peers = wanted.peers.iter().filter_map(|peer| peer.key_slot);
+        let used = BTreeSet::from_iter(self.key_slots.values().copied().chain(of_peers));
+        let is_due = (is_old || newest < wanted.generation) && !used.contains(&KeySlot::of(next));
         Vec::from_iter(is_due.then_some(next))
     }
 
-    fn ways_to(&self, peer: &EncryptedPeer, answers: &BTreeMap<(HostId, Lane), Answer>) -> Vec<Way> {
-        let way = |pair: &KeyPair| {
-            let lane = Lane::of(pair.key.generation);
+    fn slot_states(&self, peer: &EncryptedPeer, answers: &BTreeMap<(HostId, KeySlot), Answer>) -> Vec<KeySlotState> {
+        let state = |pair: &KeyPair| {
+            let key_slot = KeySlot::of(pair.key.generation);
             let TunnelKey { generation, .. } =
-                peer.keys.iter().find(|key| Lane::of(key.generation) == lane)?;
-            let answer = answers.get(&(peer.host, lane)).copied().unwrap_or(Answer::Missing);
-            Some(Way { lane, generation: pair.key.generation.min(*generation), answer })
+                peer.keys.iter().find(|key| KeySlot::of(key.generation) == key_slot)?;
+            let answer = answers.get(&(peer.host, key_slot)).copied().unwrap_or(Answer::Missing);
+            Some(KeySlotState { key_slot, generation: pair.key.generation.min(*generation), answer })
         };
-        self.keys.iter().filter_map(way).collect()
+        self.keys.iter().filter_map(state).collect()
     }
 }
 
 /// The lane for a tunnel that has `present`; `None` stands for clear text.
-fn choose_lane(present: Option<Lane>, has_failed: bool, ways: &[Way], peer_encrypts: bool) -> Option<Lane> {
-    let best = ways.iter().filter(|way| way.answer == Answer::Fresh).max_by_key(|way| way.generation);
-    let best_lane = best.map(|way| way.lane);
-    let Some(used) = ways.iter().find(|way| Some(way.lane) == present) else {
+fn choose_key_slot(present: Option<KeySlot>, has_failed: bool, states: &[KeySlotState], peer_encrypts: bool) -> Option<KeySlot> {
+    let best = states.iter().filter(|state| state.answer == Answer::Fresh).max_by_key(|state| state.generation);
+    let best_key_slot = best.map(|state| state.key_slot);
+    let Some(used) = states.iter().find(|state| Some(state.key_slot) == present) else {
         // With one of the two ports closed, no rotation would ever end.
-        let are_both_open = ways.iter().all(|way| way.answer != Answer::Missing);
-        return if are_both_open || peer_encrypts { best_lane } else { None };
+        let are_both_open = states.iter().all(|state| state.answer != Answer::Missing);
+        return if are_both_open || peer_encrypts { best_key_slot } else { None };
     };
     if best.is_some_and(|best| has_failed || used.generation < best.generation) {
-        return best_lane;
+        return best_key_slot;
     }
     // Dropping WireGuard's packets on the way must not bring clear text back.
     if has_failed && !peer_encrypts { None } else { present }
@@ -219,52 +220,52 @@ mod tests {
     use super::Answer::{Fresh, Missing, Stale};
     use super::*;
 
-    const EVEN: Option<Lane> = Some(Lane::Even);
-    const ODD: Option<Lane> = Some(Lane::Odd);
+    const EVEN: Option<KeySlot> = Some(KeySlot::Even);
+    const ODD: Option<KeySlot> = Some(KeySlot::Odd);
     const PEER: HostId = HostId::new(2);
 
     /// The odd lane has the newer keys.
-    fn ways(even: Answer, odd: Answer) -> [Way; 2] {
+    fn states(even: Answer, odd: Answer) -> [KeySlotState; 2] {
         [
-            Way { lane: Lane::Even, generation: 4, answer: even },
-            Way { lane: Lane::Odd, generation: 5, answer: odd },
+            KeySlotState { key_slot: KeySlot::Even, generation: 4, answer: even },
+            KeySlotState { key_slot: KeySlot::Odd, generation: 5, answer: odd },
         ]
     }
 
     #[test]
-    fn a_tunnel_takes_a_lane_only_after_an_answer_through_it() {
-        assert_eq!(choose_lane(None, false, &ways(Stale, Fresh), false), ODD);
-        assert_eq!(choose_lane(None, false, &ways(Stale, Stale), false), None);
-        assert_eq!(choose_lane(None, false, &ways(Missing, Fresh), false), None);
-        assert_eq!(choose_lane(None, false, &ways(Missing, Fresh), true), ODD);
-        assert_eq!(choose_lane(EVEN, false, &ways(Fresh, Stale), true), EVEN);
-        assert_eq!(choose_lane(EVEN, false, &ways(Fresh, Fresh), true), ODD);
+    fn a_tunnel_takes_a_key_slot_only_after_an_answer_through_it() {
+        assert_eq!(choose_key_slot(None, false, &states(Stale, Fresh), false), ODD);
+        assert_eq!(choose_key_slot(None, false, &states(Stale, Stale), false), None);
+        assert_eq!(choose_key_slot(None, false, &states(Missing, Fresh), false), None);
+        assert_eq!(choose_key_slot(None, false, &states(Missing, Fresh), true), ODD);
+        assert_eq!(choose_key_slot(EVEN, false, &states(Fresh, Stale), true), EVEN);
+        assert_eq!(choose_key_slot(EVEN, false, &states(Fresh, Fresh), true), ODD);
     }
 
     #[test]
-    fn a_failed_lane_is_left_for_clear_text_only_if_the_peer_does_not_encrypt() {
-        assert_eq!(choose_lane(ODD, false, &ways(Fresh, Missing), true), ODD);
-        assert_eq!(choose_lane(ODD, true, &ways(Fresh, Missing), true), EVEN);
-        assert_eq!(choose_lane(ODD, true, &ways(Missing, Missing), true), ODD);
-        assert_eq!(choose_lane(ODD, true, &ways(Missing, Missing), false), None);
+    fn a_failed_key_slot_is_left_for_clear_text_only_if_the_peer_does_not_encrypt() {
+        assert_eq!(choose_key_slot(ODD, false, &states(Fresh, Missing), true), ODD);
+        assert_eq!(choose_key_slot(ODD, true, &states(Fresh, Missing), true), EVEN);
+        assert_eq!(choose_key_slot(ODD, true, &states(Missing, Missing), true), ODD);
+        assert_eq!(choose_key_slot(ODD, true, &states(Missing, Missing), false), None);
     }
 
     #[test]
     fn a_key_is_replaced_when_it_is_old_or_behind_and_no_tunnel_uses_it() {
         let pair = |generation| KeyPair { key: TunnelKey { generation, public: [1; 32] }, private: [2; 32] };
         let record =
-            |lane| Record { keys: vec![pair(4), pair(5)], made_at: 0, lanes: BTreeMap::from([(PEER, lane)]) };
-        let wanted = |generation, lane| Encryption {
+            |key_slot| Record { keys: vec![pair(4), pair(5)], made_at: 0, key_slots: BTreeMap::from([(PEER, key_slot)]) };
+        let wanted = |generation, key_slot| Encryption {
             generation,
-            peers: vec![EncryptedPeer { host: PEER, keys: Vec::new(), lane, refuses_clear: true }],
+            peers: vec![EncryptedPeer { host: PEER, keys: Vec::new(), key_slot, refuses_clear: true }],
         };
         let month = ROTATION_INTERVAL.as_secs();
         assert_eq!(Record::default().due_generations(&wanted(0, None), 0), [0, 1]);
         assert_eq!(Record::default().due_generations(&wanted(5, None), 0), [4, 5]);
-        assert!(record(Lane::Odd).due_generations(&wanted(5, ODD), month - 1).is_empty());
-        assert_eq!(record(Lane::Odd).due_generations(&wanted(5, ODD), month), [6]);
-        assert_eq!(record(Lane::Odd).due_generations(&wanted(7, ODD), 0), [6]);
-        assert!(record(Lane::Odd).due_generations(&wanted(7, EVEN), month).is_empty());
-        assert!(record(Lane::Even).due_generations(&wanted(7, ODD), month).is_empty());
+        assert!(record(KeySlot::Odd).due_generations(&wanted(5, ODD), month - 1).is_empty());
+        assert_eq!(record(KeySlot::Odd).due_generations(&wanted(5, ODD), month), [6]);
+        assert_eq!(record(KeySlot::Odd).due_generations(&wanted(7, ODD), 0), [6]);
+        assert!(record(KeySlot::Odd).due_generations(&wanted(7, EVEN), month).is_empty());
+        assert!(record(KeySlot::Even).due_generations(&wanted(7, ODD), month).is_empty());
     }
 }

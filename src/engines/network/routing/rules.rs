@@ -90,8 +90,8 @@ pub(super) fn script(
 }
 
 /// The commands that follow [`script`] where tunnels are encrypted.
-pub(super) fn of_lanes(table: &str, lanes: &Layout, underlay: &Underlay) -> String {
-    lanes.rules(underlay).replace("$IS_TUNNEL", &is_tunnel()).replace("$TABLE", table)
+pub(super) fn of_key_slots(table: &str, key_slots: &Layout, underlay: &Underlay) -> String {
+    key_slots.rules(underlay).replace("$IS_TUNNEL", &is_tunnel()).replace("$TABLE", table)
 }
 
 fn is_tunnel() -> String {

@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use data_encoding::BASE64;
 use engine_protocol::tunnel_number;
 use ipnet::IpNet;
-use log_format::event::{Lane, Mac, NetworkRouting, Problem, TunnelKey};
+use log_format::event::{KeySlot, Mac, NetworkRouting, Problem, TunnelKey};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ const PADDING: u32 = 16;
 /// The reverse path filter drops all that a device without an address receives.
 const DEVICE_ADDRESS: &str = "169.254.1.3/32";
 /// The table that leads the tunnels' packets into their lanes.
-const LANES: u32 = 7_103;
+const KEY_SLOTS: u32 = 7_103;
 /// The table that splits long ones first, and the mark of the packets that it routes.
 const SPLIT: u32 = 7_104;
 /// This plus a lane's number is the table for its probes.
@@ -49,7 +49,7 @@ pub(super) struct Peer {
     pub(super) address: IpAddr,
     pub(super) keys: Vec<TunnelKey>,
     /// The lane by which this host sends to it.
-    pub(super) lane: Option<Lane>,
+    pub(super) key_slot: Option<KeySlot>,
     pub(super) refuses_clear: bool,
 }
 
@@ -93,8 +93,8 @@ impl KeyPair {
         Ok(Self { key: TunnelKey { generation, public }, private })
     }
 
-    const fn lane(&self) -> Lane {
-        Lane::of(self.key.generation)
+    const fn key_slot(&self) -> KeySlot {
+        KeySlot::of(self.key.generation)
     }
 }
 
@@ -104,11 +104,11 @@ impl Layout {
     }
 
     /// The part of a lane's configuration that has no secret.
-    fn peers_of(&self, lane: Lane) -> String {
+    fn peers_of(&self, key_slot: KeySlot) -> String {
         let section = |peer: &Peer| {
-            let key = peer.keys.iter().find(|key| Lane::of(key.generation) == lane)?;
+            let key = peer.keys.iter().find(|key| KeySlot::of(key.generation) == key_slot)?;
             let key = BASE64.encode(&key.public);
-            let endpoint = SocketAddr::new(peer.address, lane.port());
+            let endpoint = SocketAddr::new(peer.address, key_slot.port());
             let allowed = IpNet::from(peer.address);
             Some(format!("[Peer]\nPublicKey = {key}\nAllowedIPs = {allowed}\nEndpoint = {endpoint}\n"))
         };
@@ -117,7 +117,7 @@ impl Layout {
 
     /// The alias of a lane's probe device. An answer counts only for the keys that this stands for.
     fn fingerprint(&self, pair: &KeyPair, underlay: &Underlay) -> String {
-        let all = format!("{:?} {:?} {}", pair.key, underlay.local, self.peers_of(pair.lane()));
+        let all = format!("{:?} {:?} {}", pair.key, underlay.local, self.peers_of(pair.key_slot()));
         format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
     }
 
@@ -136,33 +136,33 @@ impl Layout {
         include_str!("wireguard.nft")
             .replace("$CLEAR_FROM_PEERS", &refused("saddr"))
             .replace("$CLEAR_TO_PEERS", &refused("daddr"))
-            .replace("$PORTS", &format!("{}-{}", Lane::Even.port(), Lane::Odd.port()))
-            .replace("$PROBES", &format!("{}, {}", probe_number(Lane::Even), probe_number(Lane::Odd)))
+            .replace("$PORTS", &format!("{}-{}", KeySlot::Even.port(), KeySlot::Odd.port()))
+            .replace("$PROBES", &format!("{}, {}", probe_number(KeySlot::Even), probe_number(KeySlot::Odd)))
             .replace("$LONGEST", &longest_packet(underlay).to_string())
             .replace("$SPLIT", &SPLIT.to_string())
     }
 }
 
-const fn number(lane: Lane) -> u8 {
-    match lane {
-        Lane::Even => 0,
-        Lane::Odd => 1,
+const fn number(key_slot: KeySlot) -> u8 {
+    match key_slot {
+        KeySlot::Even => 0,
+        KeySlot::Odd => 1,
     }
 }
 
-fn device(lane: Lane) -> String {
-    format!("palisade-wg{}", number(lane))
+fn device(key_slot: KeySlot) -> String {
+    format!("palisade-wg{}", number(key_slot))
 }
 
 /// A VXLAN device that sends only through one lane. Its packets meet the firewalls of both hosts as
 /// those of the tunnels would.
-fn probe_device(lane: Lane) -> String {
-    format!("palisade-try{}", number(lane))
+fn probe_device(key_slot: KeySlot) -> String {
+    format!("palisade-try{}", number(key_slot))
 }
 
 /// The VNI of that device.
-fn probe_number(lane: Lane) -> u32 {
-    VNI_PREFIX << 16 | (0xfff0 + u32::from(number(lane)))
+fn probe_number(key_slot: KeySlot) -> u32 {
+    VNI_PREFIX << 16 | (0xfff0 + u32::from(number(key_slot)))
 }
 
 const fn probe_mac(host: HostId) -> Mac {
@@ -172,9 +172,9 @@ const fn probe_mac(host: HostId) -> Mac {
 }
 
 /// A host's address on that device, in 169.254.80.0/20 or 169.254.96.0/20.
-fn probe_address(lane: Lane, host: HostId) -> IpAddr {
+fn probe_address(key_slot: KeySlot, host: HostId) -> IpAddr {
     let [high, low] = tunnel_number(host).to_be_bytes();
-    Ipv4Addr::new(169, 254, 80 + 16 * number(lane) + high, low).into()
+    Ipv4Addr::new(169, 254, 80 + 16 * number(key_slot) + high, low).into()
 }
 
 /// The longest packet over IPv4 that still fits the host's link once it is encrypted.
@@ -183,7 +183,7 @@ const fn longest_packet(underlay: &Underlay) -> u32 {
 }
 
 fn has_devices(links: &[Link]) -> bool {
-    Lane::ALL.into_iter().any(|lane| ports::named(links, &device(lane)).is_some())
+    KeySlot::ALL.into_iter().any(|key_slot| ports::named(links, &device(key_slot)).is_some())
 }
 
 /// Only making a device shows it, since that loads the module.
@@ -191,7 +191,7 @@ pub(super) fn is_in_kernel(links: &[Link]) -> bool {
     if has_devices(links) {
         return true;
     }
-    let name = device(Lane::Even);
+    let name = device(KeySlot::Even);
     let is_made = ip(&format!("link add name {name} type wireguard")).is_ok();
     let _there_may_be_none = ip(&format!("link delete dev {name}"));
     is_made
@@ -202,22 +202,22 @@ pub(super) fn ask(
     layout: &Layout,
     underlay: &Underlay,
     links: &[Link],
-) -> Result<BTreeMap<(HostId, Lane), Answer>, Problem> {
+) -> Result<BTreeMap<(HostId, KeySlot), Answer>, Problem> {
     let mut answers = BTreeMap::new();
     for pair in &layout.keys {
-        let lane = pair.lane();
-        let found = ports::named(links, &probe_device(lane));
+        let key_slot = pair.key_slot();
+        let found = ports::named(links, &probe_device(key_slot));
         let Some(link) = found.filter(|link| link.alias == layout.fingerprint(pair, underlay)) else {
             continue;
         };
-        let Ok(socket) = UdpSocket::bind((probe_address(lane, underlay.host), 0)) else { continue };
+        let Ok(socket) = UdpSocket::bind((probe_address(key_slot, underlay.host), 0)) else { continue };
         socket.set_nonblocking(true).failed_to("ask through WireGuard")?;
         let known = netlink::neighbours_on(link.number).failed_to("list the host's neighbours")?;
         for peer in &layout.peers {
-            let address = probe_address(lane, peer.host);
+            let address = probe_address(key_slot, peer.host);
             let _shows_as_no_answer = socket.send_to(&[], (address, DISCARD_PORT));
             if let Some((_, is_confirmed)) = known.iter().find(|(neighbour, _)| *neighbour == address) {
-                answers.insert((peer.host, lane), if *is_confirmed { Answer::Fresh } else { Answer::Stale });
+                answers.insert((peer.host, key_slot), if *is_confirmed { Answer::Fresh } else { Answer::Stale });
             }
         }
     }
@@ -242,7 +242,7 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
 /// Returns whether the device is new. One with another key is not reused, since its sessions would
 /// go on answering.
 fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
-    let name = device(pair.lane());
+    let name = device(pair.key_slot());
     let alias = BASE64.encode(&pair.key.public);
     let is_new = !ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
     if is_new {
@@ -253,8 +253,8 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
     // The route to a peer's address leads through the host's link, and not through this device.
     set(&format!("ipv4/conf/{name}/rp_filter"), "2");
     let private = BASE64.encode(&pair.private);
-    let port = pair.lane().port();
-    let peers = layout.peers_of(pair.lane());
+    let port = pair.key_slot().port();
+    let peers = layout.peers_of(pair.key_slot());
     configure(&name, &format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n{peers}"))?;
     if is_new {
         ip(&format!("link set dev {name} alias {alias} up"))?;
@@ -287,30 +287,30 @@ fn provide_probe(
     pair: &KeyPair,
     underlay: &Underlay,
     links: &[Link],
-    is_lane_new: bool,
+    is_key_slot_new: bool,
 ) -> Result<(), Problem> {
-    let lane = pair.lane();
-    let name = probe_device(lane);
+    let key_slot = pair.key_slot();
+    let name = probe_device(key_slot);
     let alias = layout.fingerprint(pair, underlay);
-    if !is_lane_new && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias) {
+    if !is_key_slot_new && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias) {
         return Ok(());
     }
     let _there_may_be_none = ip(&format!("link delete dev {name}"));
     let mac = probe_mac(underlay.host);
-    let vni = probe_number(lane);
+    let vni = probe_number(key_slot);
     let from = underlay.local.map(|local| format!(" local {local}")).unwrap_or_default();
     let port = NetworkRouting::PORT;
     ip(&format!(
         "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{from}",
-        device(lane)
+        device(key_slot)
     ))?;
-    ip(&format!("address add {}/20 dev {name} scope link", probe_address(lane, underlay.host)))?;
+    ip(&format!("address add {}/20 dev {name} scope link", probe_address(key_slot, underlay.host)))?;
     set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
     set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
     set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
     // Only an entry that names the lane sends through it, so the device learns none by itself.
     let entries = |peer: &Peer| {
-        let way = format!("dev {name} dst {} via {}", peer.address, device(lane));
+        let way = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
         [format!("fdb append {FLOODED} {way}"), format!("fdb replace {} {way}", probe_mac(peer.host))]
     };
     batch("bridge", &Vec::from_iter(layout.peers.iter().flat_map(entries)))?;
@@ -323,15 +323,15 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let everywhere = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
     // No router splits a packet of IPv6, so there the encrypted one is split.
     let limit = if is_ipv4 { format!(" mtu {}", longest_packet(underlay)) } else { String::new() };
-    let of_probes = |lane| {
-        format!("route replace {everywhere} dev {} table {}", device(lane), PROBES + u32::from(number(lane)))
+    let of_probes = |key_slot| {
+        format!("route replace {everywhere} dev {} table {}", device(key_slot), PROBES + u32::from(number(key_slot)))
     };
-    let mut lines = Vec::from(Lane::ALL.map(of_probes));
-    let wanted = layout.peers.iter().filter_map(|peer| Some((IpNet::from(peer.address), peer.lane?)));
+    let mut lines = Vec::from(KeySlot::ALL.map(of_probes));
+    let wanted = layout.peers.iter().filter_map(|peer| Some((IpNet::from(peer.address), peer.key_slot?)));
     let wanted = BTreeMap::from_iter(wanted);
-    for (table, limit) in [(SPLIT, limit.as_str()), (LANES, "")] {
-        for (to, lane) in &wanted {
-            lines.push(format!("route replace {to} dev {}{limit} table {table}", device(*lane)));
+    for (table, limit) in [(SPLIT, limit.as_str()), (KEY_SLOTS, "")] {
+        for (to, key_slot) in &wanted {
+            lines.push(format!("route replace {to} dev {}{limit} table {table}", device(*key_slot)));
         }
         let present = netlink::destinations(table).failed_to("read the host's routes")?;
         let others = present.into_iter().filter(|to| !wanted.contains_key(to));
@@ -342,12 +342,12 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
 
 /// Each rule is known by its priority, since the versions of `ip` list them in different words.
 fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
-    let of_probes = |lane| (format!("oif {}", device(lane)), PROBES + u32::from(number(lane)));
+    let of_probes = |key_slot| (format!("oif {}", device(key_slot)), PROBES + u32::from(number(key_slot)));
     let rules = [
-        of_probes(Lane::Even),
-        of_probes(Lane::Odd),
+        of_probes(KeySlot::Even),
+        of_probes(KeySlot::Odd),
         (format!("iif lo fwmark {SPLIT}"), SPLIT),
-        (format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT), LANES),
+        (format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT), KEY_SLOTS),
     ];
     // A kernel without IPv6 has no rules of it.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
@@ -369,6 +369,6 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
 fn remove(links: &[Link]) -> Result<(), Problem> {
     follow_rules("-4", false)?;
     follow_rules("-6", false)?;
-    let present = Lane::ALL.into_iter().filter_map(|lane| ports::named(links, &device(lane)));
+    let present = KeySlot::ALL.into_iter().filter_map(|key_slot| ports::named(links, &device(key_slot)));
     batch("ip", &Vec::from_iter(present.map(|link| format!("link delete dev {}", link.name))))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{
     ComputeEvent, Encrypt, EncryptionObstacle, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
-    Lane, NetworkRoutingSet, Nic, Privilege, VpsNetwork,
+    KeySlot, NetworkRoutingSet, Nic, Privilege, VpsNetwork,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -79,8 +79,8 @@ impl Compute {
     }
 
     /// The lane by which one host sends to another; `None`: it sends in clear text.
-    pub fn lane_between(&self, from: HostId, to: HostId) -> Option<Lane> {
-        self.encryption_of(from)?.lane_to(to)
+    pub fn key_slot_between(&self, from: HostId, to: HostId) -> Option<KeySlot> {
+        self.encryption_of(from)?.key_slot_to(to)
     }
 
     /// Whether the log should get what a host sees of its encryption.
@@ -111,7 +111,7 @@ impl Compute {
             TunnelState::Unknown
         } else if ways.into_iter().any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to)) {
             TunnelState::Down
-        } else if ways.into_iter().all(|(from, to)| self.lane_between(from, to).is_some()) {
+        } else if ways.into_iter().all(|(from, to)| self.key_slot_between(from, to).is_some()) {
             TunnelState::Encrypted
         } else if ways.into_iter().any(is_wanted) {
             TunnelState::Exposed
@@ -173,7 +173,7 @@ impl Rules<'_> {
         let host = self.command.origin.host;
         self.compute.host(host)?;
         let is_bounded =
-            seen.keys.len() <= Lane::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
+            seen.keys.len() <= KeySlot::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
         let is_news = is_bounded && self.compute.is_encryption_unrecorded(host, &seen);
         is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
     }

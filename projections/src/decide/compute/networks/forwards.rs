@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use engine_protocol::NAT_PORTS;
 use log_format::event::{
-    Forward, ForwardSet, Forwards, Lane, NetworkRouting, PortRange, Privilege, Protocol, Reachability,
+    Forward, ForwardSet, Forwards, KeySlot, NetworkRouting, PortRange, Privilege, Protocol, Reachability,
     VpsNetwork, VpsSpec,
 };
 use log_format::ids::{HostId, VpsId};
@@ -21,8 +21,8 @@ const HOST_PORTS: [(Protocol, u16); 5] = [
     (Protocol::Tcp, 22),
     (Protocol::Tcp, 179),
     (Protocol::Udp, NetworkRouting::PORT),
-    (Protocol::Udp, Lane::Even.port()),
-    (Protocol::Udp, Lane::Odd.port()),
+    (Protocol::Udp, KeySlot::Even.port()),
+    (Protocol::Udp, KeySlot::Odd.port()),
 ];
 
 /// Whether two forwards at one address share a port: outside, or at the server that has both.

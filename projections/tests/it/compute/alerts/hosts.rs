@@ -35,8 +35,8 @@ pub(super) const ROWS: &[Row] = &[
             fixture.cluster.report(ONE, encryption::sending(TWO, None));
         },
         |fixture| {
-            fixture.cluster.report(ONE, encryption::sending(TWO, Some(Lane::Odd)));
-            fixture.cluster.report(TWO, encryption::sending(ONE, Some(Lane::Odd)));
+            fixture.cluster.report(ONE, encryption::sending(TWO, Some(KeySlot::Odd)));
+            fixture.cluster.report(TWO, encryption::sending(ONE, Some(KeySlot::Odd)));
         },
     ),
     (AlertKind::RouteMissing, lack_a_hook, |fixture| {
