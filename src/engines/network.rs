@@ -16,7 +16,7 @@ pub(crate) mod name_servers;
 pub(crate) mod nat;
 pub(crate) mod neighbours;
 mod nftables;
-pub(crate) mod outlet;
+pub(crate) mod host_interface;
 pub(crate) mod ports;
 pub(crate) mod probe;
 pub(crate) mod resets;

@@ -10,7 +10,7 @@ use pcap::{Active, Capture};
 use rustix::event::epoll;
 
 use super::frames::{Wire, capture_filter};
-use crate::network::outlet::Outlet;
+use crate::network::host_interface::HostInterface;
 use crate::network::probe::{Interfaces, OwnAddresses, Probes};
 
 /// The most frames that are read from one interface before the others get their turn.
@@ -25,7 +25,7 @@ pub(super) struct Port {
     pub(super) own: OwnAddresses,
     capture: Capture<Active>,
     /// Questions and notices leave the same way, so the gateway's answer shows that claims get out.
-    outlet: Option<(Outlet, Capture<Active>)>,
+    host_interface: Option<(HostInterface, Capture<Active>)>,
     is_broken: bool,
 }
 
@@ -36,25 +36,25 @@ impl Port {
         network: &ProbedNetwork,
         mac: Mac,
     ) -> Result<Self, Problem> {
-        let outlet = match interfaces.outlet(network) {
-            Some(outlet) => Some((outlet.clone(), outlet.listen()?)),
+        let host_interface = match interfaces.host_interface(network) {
+            Some(host_interface) => Some((host_interface.clone(), host_interface.listen()?)),
             None => None,
         };
         let (number, capture) = probes.add(network, mac, &capture_filter(mac))?;
         let own = interfaces.own_addresses(network);
-        Ok(Self { number, network: network.clone(), mac, own, capture, outlet, is_broken: false })
+        Ok(Self { number, network: network.clone(), mac, own, capture, host_interface, is_broken: false })
     }
 
     /// Whether it works, and sends from the interface that would be chosen now.
     pub(super) fn is_current(&self, interfaces: &Interfaces) -> bool {
-        let used = self.outlet.as_ref().map(|(outlet, _)| outlet);
-        !self.is_broken && interfaces.outlet(&self.network).as_ref() == used
+        let used = self.host_interface.as_ref().map(|(host_interface, _)| host_interface);
+        !self.is_broken && interfaces.host_interface(&self.network).as_ref() == used
     }
 
     /// Lets its frames end the waits of `poller`, under the port's number.
     pub(super) fn register(&self, poller: &OwnedFd) -> io::Result<()> {
         let data = epoll::EventData::new_u64(self.number.into());
-        for capture in self.outlet.iter().map(|(_, capture)| capture).chain([&self.capture]) {
+        for capture in self.host_interface.iter().map(|(_, capture)| capture).chain([&self.capture]) {
             epoll::add(poller, capture, data, epoll::EventFlags::IN)?;
         }
         Ok(())
@@ -64,7 +64,7 @@ impl Port {
     pub(super) fn receive(&mut self, key: FenceKey, poller: &OwnedFd) -> Vec<(Frame, Mac)> {
         let wire = Wire { key, mac: self.mac, address: None, network: &self.network };
         let mut frames = Vec::new();
-        for capture in self.outlet.iter_mut().map(|(_, capture)| capture).chain([&mut self.capture]) {
+        for capture in self.host_interface.iter_mut().map(|(_, capture)| capture).chain([&mut self.capture]) {
             for _ in 0..MAX_FRAMES {
                 match capture.next_packet().map(|packet| wire.decode(packet.data)) {
                     Ok(heard) => frames.extend(heard),
@@ -84,9 +84,9 @@ impl Port {
     pub(super) fn send(&mut self, key: FenceKey, frame: &Frame) {
         let mut wire = Wire { key, mac: self.mac, address: None, network: &self.network };
         let mut capture = &mut self.capture;
-        if let Some((outlet, own)) = self.outlet.as_mut().filter(|_| *frame != Frame::Loop) {
-            wire.mac = outlet.mac;
-            wire.address = outlet.address;
+        if let Some((host_interface, own)) = self.host_interface.as_mut().filter(|_| *frame != Frame::Loop) {
+            wire.mac = host_interface.mac;
+            wire.address = host_interface.address;
             capture = own;
         }
         for bytes in wire.encode(frame) {

@@ -9,7 +9,7 @@ use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture, Direction};
 
 use super::netlink::{self, Link};
-use super::outlet::Outlet;
+use super::host_interface::HostInterface;
 use super::sip::private_link::new_namespace;
 use super::wake::inside;
 use super::{batch, ip, ports};
@@ -53,9 +53,9 @@ impl Interfaces {
         })
     }
 
-    pub(crate) fn outlet(&self, network: &ProbedNetwork) -> Option<Outlet> {
+    pub(crate) fn host_interface(&self, network: &ProbedNetwork) -> Option<HostInterface> {
         let is_of_use = !network.is_unshared && !self.own_addresses(network).is_gateway;
-        Outlet::choose(&self.links, &self.addresses, network).filter(|_| is_of_use)
+        HostInterface::choose(&self.links, &self.addresses, network).filter(|_| is_of_use)
     }
 
     pub(crate) fn own_addresses(&self, network: &ProbedNetwork) -> OwnAddresses {

@@ -30,7 +30,7 @@ const TICK: Duration = Duration::from_millis(100);
 const CATCH_UP_TICKS: u32 = 2;
 
 /// Where the node's outputs go.
-pub(crate) struct Outlets {
+pub(crate) struct OutputSinks {
     pub(crate) writer: Writer,
     pub(crate) spool: SpoolOrders,
     pub(crate) peers: PeerSender,
@@ -44,7 +44,7 @@ pub(crate) struct Outlets {
 struct Driver {
     node: Node,
     inbox: Receiver,
-    outlets: Outlets,
+    sinks: OutputSinks,
     tick: Duration,
     next_tick: Duration,
     persisted: u64,
@@ -63,14 +63,14 @@ struct Driver {
 pub(crate) fn start(
     node: Node,
     inbox: Receiver,
-    outlets: Outlets,
+    sinks: OutputSinks,
 ) -> std::io::Result<JoinHandle<Result<(), HaltReason>>> {
     let (tick, applied) = (TICK, node.applied());
-    let next_tick = outlets.host.clocks.now().monotonic + tick;
+    let next_tick = sinks.host.clocks.now().monotonic + tick;
     let driver = Driver {
         node,
         inbox,
-        outlets,
+        sinks,
         tick,
         next_tick,
         persisted: 0,
@@ -88,12 +88,12 @@ impl Driver {
         loop {
             let (mut inputs, stop) = self.wait();
             // The writer's progress must precede the answers of peers to it (`consensus::rt`).
-            let persisted = self.outlets.writer.persisted();
+            let persisted = self.sinks.writer.persisted();
             if self.persisted < persisted {
                 self.persisted = persisted;
                 inputs.insert(0, Input::Persisted { number: persisted });
             }
-            let now = self.outlets.host.clocks.now();
+            let now = self.sinks.host.clocks.now();
             let mut outputs = Vec::new();
             inputs.extend(
                 std::mem::take(&mut self.unreachable).into_iter().map(|host| Input::Unreachable { host }),
@@ -105,14 +105,14 @@ impl Driver {
             outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
             if let Some(job) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
-                self.outlets.writer.submit(job);
+                self.sinks.writer.submit(job);
             }
             // Comes last, so that woken tasks find members and authorities of these entries.
             let applied = self.applied;
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
-            self.outlets.host.state.applied.send_if_modified(advance);
+            self.sinks.host.state.applied.send_if_modified(advance);
             self.reply();
-            self.outlets.host.state.has_iterated.store(true, Ordering::Relaxed);
+            self.sinks.host.state.has_iterated.store(true, Ordering::Relaxed);
             if stop {
                 return Ok(());
             }
@@ -122,7 +122,7 @@ impl Driver {
     /// Hands out the turn's outcomes. Several go through one task: from this thread, each of them
     /// would wake a worker, which answers one request and sleeps again.
     fn reply(&mut self) {
-        let (replies, host) = (std::mem::take(&mut self.replies), Arc::clone(&self.outlets.host));
+        let (replies, host) = (std::mem::take(&mut self.replies), Arc::clone(&self.sinks.host));
         let is_group = 1 < replies.len();
         let deliver = move || {
             for (ticket, outcome) in replies {
@@ -130,7 +130,7 @@ impl Driver {
             }
         };
         if is_group {
-            self.outlets.tokio.spawn(async move { deliver() });
+            self.sinks.tokio.spawn(async move { deliver() });
         } else {
             deliver();
         }
@@ -143,13 +143,13 @@ impl Driver {
         let commands = if self.gathers_until.is_some() { Commands::Wait } else { Commands::Wake };
         let within = match self.node.is_folding() {
             true => Duration::ZERO,
-            false => due.saturating_sub(self.outlets.host.clocks.now().monotonic),
+            false => due.saturating_sub(self.sinks.host.clocks.now().monotonic),
         };
         let mut inputs = Vec::new();
         for message in self.inbox.take(within, commands, MAX_INPUTS_PER_ITERATION) {
             match message {
                 Message::Input(input) => inputs.push(input),
-                Message::Peer(event) => inputs.extend(from_peer(event, &self.outlets.host)),
+                Message::Peer(event) => inputs.extend(from_peer(event, &self.sinks.host)),
                 Message::Stop => return (inputs, true),
             }
         }
@@ -170,22 +170,22 @@ impl Driver {
     }
 
     fn carry_out(&mut self, output: Output, now: Now) -> Result<(), HaltReason> {
-        let shared = &self.outlets.host.state;
+        let shared = &self.sinks.host.state;
         match output {
             Output::Send { to, message } => self.send(to, message),
-            Output::Spool(record) => self.outlets.spool.append(record),
-            Output::SpoolTaken { upto } => self.outlets.spool.taken(upto),
-            Output::ReadSpool { from, most } => self.outlets.spool.read(from, most),
+            Output::Spool(record) => self.sinks.spool.append(record),
+            Output::SpoolTaken { upto } => self.sinks.spool.taken(upto),
+            Output::ReadSpool { from, most } => self.sinks.spool.read(from, most),
             Output::Persist(job) => {
                 if let Some(job) = self.held.pass(job, now.monotonic) {
-                    self.outlets.writer.submit(job);
+                    self.sinks.writer.submit(job);
                 }
             }
             Output::Reply { ticket, outcome } => self.replies.push((ticket, outcome)),
             Output::Applied { index } => self.applied = index,
-            Output::Firewall { changes, upto } => self.outlets.actuator.change(changes, upto),
-            Output::LiftProvisional { source } => self.outlets.actuator.lift(source),
-            Output::Plan { plan, upto } => self.outlets.actuator.plan(plan, upto),
+            Output::Firewall { changes, upto } => self.sinks.actuator.change(changes, upto),
+            Output::LiftProvisional { source } => self.sinks.actuator.lift(source),
+            Output::Plan { plan, upto } => self.sinks.actuator.plan(plan, upto),
             Output::Cluster(overview) => {
                 *shared.cluster.write().unwrap_or_else(PoisonError::into_inner) = Some(overview);
             }
@@ -195,27 +195,27 @@ impl Driver {
             Output::KnownSources { ticket, progress } => {
                 SharedState::deliver(&shared.progress, ticket, progress)
             }
-            Output::Handover(handover) => self.outlets.checkpoints.hand_back(handover),
+            Output::Handover(handover) => self.sinks.checkpoints.hand_back(handover),
             Output::ReadReady { ticket, index } => SharedState::deliver(&shared.reads, ticket, index),
             Output::ReadRefused { ticket } => shared.forget(ticket),
             Output::Members(members) => {
-                self.outlets.peers.set_peers(self.outlets.host.addresses.peers(&members));
+                self.sinks.peers.set_peers(self.sinks.host.addresses.peers(&members));
                 shared.members.send_replace(members);
             }
             Output::Trust(trust) => drop(shared.trust.send_replace(trust)),
-            Output::Seal(order) => self.outlets.chapters.give(ChapterJob::Seal(Box::new(order))),
-            Output::Count(order) => self.outlets.chapters.give(ChapterJob::Count(order)),
+            Output::Seal(order) => self.sinks.chapters.give(ChapterJob::Seal(Box::new(order))),
+            Output::Count(order) => self.sinks.chapters.give(ChapterJob::Count(order)),
             Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
-                self.outlets.spool.leave_behind();
-                self.outlets.chapters.give(ChapterJob::Erase(order));
+                self.sinks.spool.leave_behind();
+                self.sinks.chapters.give(ChapterJob::Erase(order));
             }
-            Output::Fetch(order) => self.outlets.chapters.give(ChapterJob::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.outlets.chapters.give(ChapterJob::Chore(housekeeping)),
+            Output::Fetch(order) => self.sinks.chapters.give(ChapterJob::Fetch(order)),
+            Output::Housekeeping(housekeeping) => self.sinks.chapters.give(ChapterJob::Chore(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
-                self.outlets.writer.leave_behind(erased);
-                self.outlets.writer.retire_below(below);
+                self.sinks.writer.leave_behind(erased);
+                self.sinks.writer.retire_below(below);
             }
             Output::Halt(reason) => return Err(reason),
         }
@@ -224,7 +224,7 @@ impl Driver {
 
     fn send(&mut self, to: HostId, message: PeerMessage) {
         let is_raft = matches!(message, PeerMessage::Raft(_));
-        let delivery = self.outlets.peers.send(to, message);
+        let delivery = self.sinks.peers.send(to, message);
         if is_raft && delivery != Delivery::Queued {
             self.unreachable.insert(to);
         }

@@ -46,7 +46,7 @@ use super::compute::state_backup::StateBackupTask;
 use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::test_calls::TestCallTask;
 use super::compute::watch::WatchTask;
-use super::driver::{self, Outlets};
+use super::driver::{self, OutputSinks};
 use super::resource_metrics::reports::MetricsReports;
 use super::resource_metrics::sampler::SamplerTask;
 use super::resource_metrics::usage::UsageTask;
@@ -167,7 +167,7 @@ impl Host {
         let transport = startup.start_transport(peers, instance, &services, &orders)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
         let (durable, (checkpoint_handle, checkpoint_orders)) = (writer.durable_commit(), checkpoints::channel());
-        let outlets = Outlets {
+        let sinks = OutputSinks {
             writer,
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
             peers: transport.sender(),
@@ -179,7 +179,7 @@ impl Host {
         };
         let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
         checkpoints::start(checkpoint_handle, workshop)?;
-        let driver = driver::start(node, messages, outlets)?;
+        let driver = driver::start(node, messages, sinks)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);
         startup.start_compute(&services);

@@ -52,14 +52,14 @@ const ANSWERS: [SockFilter; 15] = [
 
 /// A network's bridge, or a VLAN interface on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Outlet {
+pub(crate) struct HostInterface {
     name: String,
     pub(crate) mac: Mac,
     /// The host's address there, if possible one in the gateway's subnet.
     pub(crate) address: Option<Ipv4Addr>,
 }
 
-impl Outlet {
+impl HostInterface {
     /// `None`: the host is not known to be in the network's VLAN.
     pub(super) fn choose(links: &[Link], addresses: &[Prefix], network: &ProbedNetwork) -> Option<Self> {
         let bridge = ports::named(links, &network.bridge)?;
