@@ -78,7 +78,7 @@ use super::peers::ca_key::CaKeyTask;
 use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
-use super::peers::paths::PathKeeper;
+use super::peers::paths::PathTracker;
 use super::peers::temporary_signer::{EnrolmentHandler, TemporarySigner};
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
@@ -177,8 +177,8 @@ impl Host {
             host: Arc::clone(&host),
             tokio: tokio.handle().clone(),
         };
-        let workshop = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
-        checkpoints::start(checkpoint_handle, workshop)?;
+        let checkpoint_setup = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
+        checkpoints::start(checkpoint_handle, checkpoint_setup)?;
         let driver = driver::start(node, messages, sinks)?;
         let backend = startup.api_backend(&services, checkpoint_orders)?;
         startup.start_outside(&services, &orders);
@@ -329,7 +329,7 @@ impl Startup<'_> {
                 ))),
             },
         };
-        let paths = PathKeeper::start(&self.config.cluster, host());
+        let paths = PathTracker::start(&self.config.cluster, host());
         self.start_task(MemberList { host: host(), written: None, paths });
         self.start_task(CaKeyTask { host: host(), ca_key });
         let started = Transport::start(self.tokio.handle(), setup, listener, self.host.inbox.clone());

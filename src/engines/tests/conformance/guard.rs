@@ -31,7 +31,7 @@ struct Lab {
 impl Lab {
     fn new() -> Self {
         let [host, outside] = [(); 2].map(|()| Host::new(StoreKind::Btrfs));
-        host.run(&format!("ip link add wan up type veth peer name wan netns {}", outside.keeper_id()));
+        host.run(&format!("ip link add wan up type veth peer name wan netns {}", outside.namespace_holder_id()));
         outside.run("ip link set wan up");
         outside.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=53");
         for (machine, end) in [(&host, 1), (&outside, 2), (&outside, 3)] {

@@ -41,7 +41,7 @@ pub(crate) struct Host {
     kind: StoreKind,
     service: Option<Child>,
     /// Keeps the namespaces, and the daemon of ZFS.
-    keeper: Child,
+    namespace_holder: Child,
     pub(crate) scratch: Scratch,
 }
 
@@ -84,17 +84,17 @@ impl Host {
         let closed = scratch.0.join("closed-and-long-".repeat(7));
         DirBuilder::new().mode(0o700).create(&closed).unwrap();
         fs::create_dir(scratch.0.join("bin")).unwrap();
-        let mut keeper = Command::new("setpriv");
-        keeper.args(["--pdeathsig", "KILL"]);
+        let mut namespace_holder = Command::new("setpriv");
+        namespace_holder.args(["--pdeathsig", "KILL"]);
         if kind == StoreKind::Zfs {
-            keeper.arg(format!("{WORKSPACE}/scripts/with-zfs.sh")).args(["unshare", "--net"]);
+            namespace_holder.arg(format!("{WORKSPACE}/scripts/with-zfs.sh")).args(["unshare", "--net"]);
         } else {
-            keeper.args(["unshare", "--net", "--mount"]);
+            namespace_holder.args(["unshare", "--net", "--mount"]);
         }
-        let keeper = keeper.arg("cat").stdin(Stdio::piped()).spawn().unwrap();
-        let name = format!("/proc/{}/comm", keeper.id());
+        let namespace_holder = namespace_holder.arg("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let name = format!("/proc/{}/comm", namespace_holder.id());
         let mut host =
-            Self { client: Client::beside(&closed.join("data")), kind, service: None, keeper, scratch };
+            Self { client: Client::beside(&closed.join("data")), kind, service: None, namespace_holder, scratch };
         wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
         host.start_engine_service(&[]);
         let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
@@ -138,14 +138,14 @@ impl Host {
     }
 
     /// The PID of a process in this host's network.
-    pub(crate) fn keeper_id(&self) -> String {
-        self.keeper.id().to_string()
+    pub(crate) fn namespace_holder_id(&self) -> String {
+        self.namespace_holder.id().to_string()
     }
 
     /// A program on this host.
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("nsenter");
-        command.args(["--net", "--mount", "--target", &self.keeper.id().to_string(), program]);
+        command.args(["--net", "--mount", "--target", &self.namespace_holder.id().to_string(), program]);
         command
     }
 
@@ -163,7 +163,7 @@ impl Host {
 
     /// Does something in this host's network, without the rights of root.
     pub(crate) fn as_user<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
-        let network = fs::File::open(format!("/proc/{}/ns/net", self.keeper.id())).unwrap();
+        let network = fs::File::open(format!("/proc/{}/ns/net", self.namespace_holder.id())).unwrap();
         let inside = || {
             rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(USER), Uid::ROOT).unwrap();
@@ -342,8 +342,8 @@ impl Drop for Host {
             let _ = self.order(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
         }
         self.kill_service();
-        let _ = self.keeper.kill();
-        let _ = self.keeper.wait();
+        let _ = self.namespace_holder.kill();
+        let _ = self.namespace_holder.wait();
     }
 }
 

@@ -148,7 +148,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
     let mut router = host
         .command("unshare")
         .args(["--net", "sh", "-ec", ROUTER])
-        .arg(host.keeper_id())
+        .arg(host.namespace_holder_id())
         .stdin(Stdio::piped())
         .spawn()
         .unwrap();

@@ -47,7 +47,7 @@ fn route(host: &Host, routing: &Routing) -> RoutingReport {
 
 /// Gives `one` the address `NET.1`, and `other` the address `NET.2`.
 fn connect(one: &Host, other: &Host, name: &str, net: &str) {
-    one.run(&format!("ip link add {name} type veth peer name {name} netns {}", other.keeper_id()));
+    one.run(&format!("ip link add {name} type veth peer name {name} netns {}", other.namespace_holder_id()));
     for (host, end) in [(one, 1), (other, 2)] {
         host.run(&format!("ip address add {net}.{end}/24 dev {name}"));
         host.run(&format!("ip link set {name} up"));

@@ -29,7 +29,7 @@ fn hide(closing_ports: &[u16], seconds: u32) -> EngineRequest {
 }
 
 fn connect(host: &Host, to: &str) -> TcpStream {
-    let network = File::open(format!("/proc/{}/ns/net", host.keeper_id())).unwrap();
+    let network = File::open(format!("/proc/{}/ns/net", host.namespace_holder_id())).unwrap();
     let inside = || {
         rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
         TcpStream::connect(to).unwrap()

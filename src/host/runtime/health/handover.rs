@@ -6,7 +6,7 @@
 
 mod exchange;
 mod files;
-mod keepers;
+mod copy_holders;
 mod messages;
 mod phones;
 pub(crate) mod task;

@@ -19,7 +19,7 @@ pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// In the data directory: a host's id and its further addresses, one host a line.
 const FILE: &str = "further-addresses";
 
-pub(crate) struct PathKeeper {
+pub(crate) struct PathTracker {
     host: Arc<HostHandle>,
     allowed: FurtherAddresses,
     listen: SocketAddr,
@@ -28,7 +28,7 @@ pub(crate) struct PathKeeper {
     next: Duration,
 }
 
-impl PathKeeper {
+impl PathTracker {
     /// Gives the transport what it needs for its first connections.
     pub(crate) fn start(cluster: &ClusterConfig, host: Arc<HostHandle>) -> Self {
         // The peers say it again, so a file that cannot be read is no reason to stop.
@@ -36,9 +36,9 @@ impl PathKeeper {
         saved.iter().for_each(|(peer, addresses)| host.paths.learn(*peer, addresses.clone()));
         host.paths.set_named(host.addresses.configured.clone());
         let (allowed, listen) = (cluster.further_addresses, cluster.listen);
-        let keeper = Self { host, allowed, listen, saved, next: Duration::ZERO };
-        keeper.host.paths.offer(keeper.own().unwrap_or_default());
-        keeper
+        let tracker = Self { host, allowed, listen, saved, next: Duration::ZERO };
+        tracker.host.paths.offer(tracker.own().unwrap_or_default());
+        tracker
     }
 
     pub(crate) fn look(&mut self) -> anyhow::Result<()> {

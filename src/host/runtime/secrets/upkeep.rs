@@ -70,7 +70,7 @@ impl SecretKeyTask {
 
     /// Returns the time until the next check.
     async fn check(&mut self) -> anyhow::Result<Duration> {
-        if !self.vault.is_keeper() {
+        if !self.vault.is_key_holder() {
             return Ok(RETRY_EVERY);
         }
         let used = self.used.clone();

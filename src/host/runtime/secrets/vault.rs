@@ -79,7 +79,7 @@ impl Vault {
     /// Answers another host; `None` if the request is not about keys. It may block.
     pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let request = Request::decode(request)?;
-        if !self.keepers().is_superset(&BTreeSet::from([from, self.host.identity.host])) {
+        if !self.key_holders().is_superset(&BTreeSet::from([from, self.host.identity.host])) {
             return Some(Err("only hosts that may vote exchange the keys of secrets".to_owned()));
         }
         Some(match request {
@@ -127,8 +127,8 @@ impl Vault {
     }
 
     /// Whether this host may have keys.
-    pub(super) fn is_keeper(&self) -> bool {
-        self.keepers().contains(&self.host.identity.host)
+    pub(super) fn is_key_holder(&self) -> bool {
+        self.key_holders().contains(&self.host.identity.host)
     }
 
     /// Works with the files on a thread that may block.
@@ -143,7 +143,7 @@ impl Vault {
     /// Those of the keys that other hosts have. All are asked at once, since one may be silent.
     pub(super) async fn fetch(&self, wanted: &BTreeSet<SecretId>) -> BTreeMap<SecretId, Key> {
         let mut answers = FuturesUnordered::new();
-        for host in self.other_keepers() {
+        for host in self.other_key_holders() {
             answers.push(self.fetch_from(host, wanted));
         }
         let mut found = BTreeMap::new();
@@ -174,7 +174,7 @@ impl Vault {
     async fn for_caller<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> Result<T, SecretError> {
         let done = async {
             ensure!(self.host.overview().is_some(), "this host has just started; try again");
-            ensure!(self.is_keeper(), NOT_HERE);
+            ensure!(self.is_key_holder(), NOT_HERE);
             timeout(PATIENCE, work).await.ok().context("the other hosts did not answer in time; try again")?
         };
         done.await.map_err(|error| SecretError(format!("{error:#}")))
@@ -185,7 +185,7 @@ impl Vault {
     async fn share(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
         let _turn = self.turns.acquire().await?;
         let mut answers = FuturesUnordered::new();
-        for host in self.other_keepers() {
+        for host in self.other_key_holders() {
             answers.push(tokio::spawn(timeout(PATIENCE, self.clone().hand_over(host, id, key))));
         }
         let (voters, mut have) = (self.voters(), BTreeSet::from([self.host.identity.host]));
@@ -222,20 +222,20 @@ impl Vault {
     }
 
     /// The hosts that may have keys. The first voters count before the log names them.
-    fn keepers(&self) -> BTreeSet<HostId> {
-        let mut keepers = self.voters();
+    fn key_holders(&self) -> BTreeSet<HostId> {
+        let mut key_holders = self.voters();
         for row in self.host.views().hosts.rows() {
             if row.state == HostState::Removed {
-                keepers.remove(&row.host);
+                key_holders.remove(&row.host);
             } else if row.role != HostRole::SensorOnly {
-                keepers.insert(row.host);
+                key_holders.insert(row.host);
             }
         }
-        keepers
+        key_holders
     }
 
-    fn other_keepers(&self) -> BTreeSet<HostId> {
-        &self.keepers() - &BTreeSet::from([self.host.identity.host])
+    fn other_key_holders(&self) -> BTreeSet<HostId> {
+        &self.key_holders() - &BTreeSet::from([self.host.identity.host])
     }
 
     fn voters(&self) -> BTreeSet<HostId> {

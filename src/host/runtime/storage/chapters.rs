@@ -76,11 +76,11 @@ pub(crate) fn start(
     checkpoints: CheckpointHandle,
     tokio: Handle,
 ) -> std::io::Result<ChapterHandle> {
-    let workshop = ChapterWorker { history: host.history(), host, checkpoints, tokio };
+    let worker = ChapterWorker { history: host.history(), host, checkpoints, tokio };
     let (orders, waiting) = channel();
     let run = move || {
         system::lower_priority();
-        workshop.run(&waiting);
+        worker.run(&waiting);
     };
     std::thread::Builder::new().name("chapters".to_owned()).spawn(run)?;
     Ok(ChapterHandle(orders))

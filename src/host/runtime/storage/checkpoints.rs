@@ -103,9 +103,9 @@ struct CheckpointWorker {
 /// Starts the thread.
 pub(crate) fn start(
     CommandReceiver(orders): CommandReceiver,
-    workshop: CheckpointSetup,
+    checkpoint_setup: CheckpointSetup,
 ) -> std::io::Result<()> {
-    let CheckpointSetup { checkpoints, saved, host, durable } = workshop;
+    let CheckpointSetup { checkpoints, saved, host, durable } = checkpoint_setup;
     let history = host.history();
     frame(&host.state).saved = saved;
     let saved = saved.into_iter().min().unwrap_or_default();

@@ -61,23 +61,23 @@ impl SpoolOrders {
 /// Starts the thread.
 pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolOrders> {
     let (sender, orders) = channel();
-    let keeper = SpoolWorker::new(spool);
-    std::thread::Builder::new().name("spool".to_owned()).spawn(move || run(keeper, &inbox, &orders))?;
+    let worker = SpoolWorker::new(spool);
+    std::thread::Builder::new().name("spool".to_owned()).spawn(move || run(worker, &inbox, &orders))?;
     Ok(SpoolOrders(sender))
 }
 
-fn run(mut keeper: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {
+fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {
     let mut patience = IDLE;
     loop {
         patience = match orders.recv_timeout(patience) {
             Ok(first) => {
                 let group = std::iter::once(first).chain(orders.try_iter().take(GROUP));
-                if let Err(error) = keeper.carry_out(group, &mut |spooled| notify(inbox, &spooled)) {
+                if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled)) {
                     give_up(&error);
                 }
                 IDLE
             }
-            Err(RecvTimeoutError::Timeout) => match keeper.prepare_spare() {
+            Err(RecvTimeoutError::Timeout) => match worker.prepare_spare() {
                 Ok(SpareProgress::Working) => IDLE,
                 // After an error, the file is made when it is needed.
                 Ok(_) | Err(_) => RESTING,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::peers::paths::{LOOK_EVERY, PathKeeper};
+use crate::runtime::peers::paths::{LOOK_EVERY, PathTracker};
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
@@ -16,7 +16,7 @@ pub(crate) struct MemberList {
     pub(crate) host: Arc<HostHandle>,
     /// The last saved list; `None` before the first run.
     pub(crate) written: Option<BTreeMap<HostId, SocketAddr>>,
-    pub(crate) paths: PathKeeper,
+    pub(crate) paths: PathTracker,
 }
 
 impl BackgroundTask for MemberList {

@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use projections::decide::RecordedSystem;
 
 use super::files::{Copies, FileSelection};
-use super::keepers::is_keeper;
+use super::copy_holders::is_copy_holder;
 use super::messages::{Asked, Copied, Told};
 use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::resource_metrics::ring::History;
@@ -53,7 +53,7 @@ impl Stores {
     /// Whether a server is the asker's, and this host need not keep its history.
     fn is_needless(&self, vps: VpsId, asker: HostId) -> bool {
         let compute = &self.host.views().compute;
-        let is_kept = |vps| is_keeper(compute, self.host.identity.host, vps);
+        let is_kept = |vps| is_copy_holder(compute, self.host.identity.host, vps);
         compute.vps(vps).is_some_and(|vps| vps.place.host == asker && !is_kept(vps))
     }
 

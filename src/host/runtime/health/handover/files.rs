@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Compute, Vps};
 
-use super::keepers::{interval, is_keeper};
+use super::copy_holders::{interval, is_copy_holder};
 use super::messages::{Copied, Told};
 
 /// The time between two copies of a history. Each one writes to the disk.
@@ -83,7 +83,7 @@ impl Copies {
                 if is_own {
                     vps.former_place.is_some()
                 } else {
-                    **host == vps.place.host && is_keeper(compute, this, vps)
+                    **host == vps.place.host && is_copy_holder(compute, this, vps)
                 }
             };
             for host in others.iter().filter(is_asked) {

@@ -13,7 +13,7 @@ use data_encoding::BASE64;
 use log_format::ids::{HostId, VpsId};
 use projections::decide::{Compute, Vps};
 
-use super::keepers::{interval, source};
+use super::copy_holders::{interval, source};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::phones::addresses_of;
 use crate::runtime::locks::lock;

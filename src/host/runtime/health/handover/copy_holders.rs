@@ -11,7 +11,7 @@ const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
 /// The same about a server that is on its way here.
 const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 /// So many of the hosts that share a server's pool keep its files.
-const SHARING_KEEPERS: usize = 2;
+const SHARING_COPY_HOLDERS: usize = 2;
 
 /// The other host that has a server or has had it last, unless that is away.
 pub(super) fn source(compute: &Compute, this: HostId, vps: &Vps) -> Option<HostId> {
@@ -32,7 +32,7 @@ pub(super) fn interval(compute: &Compute, this: HostId, vps: &Vps) -> Option<Dur
 }
 
 /// Whether a host keeps copies of the files of another's server.
-pub(super) fn is_keeper(compute: &Compute, host: HostId, vps: &Vps) -> bool {
+pub(super) fn is_copy_holder(compute: &Compute, host: HostId, vps: &Vps) -> bool {
     // Each server has its own order of the hosts, so that all share the copies.
     let rank = |host: HostId| {
         let mut hasher = DefaultHasher::new();
@@ -42,7 +42,7 @@ pub(super) fn is_keeper(compute: &Compute, host: HostId, vps: &Vps) -> bool {
     let sharing = || compute.sharing_hosts(vps).map(|own| own.host);
     match interval(compute, host, vps) {
         Some(ASK_INTERVAL) if sharing().any(|own| own == host) => {
-            sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_KEEPERS
+            sharing().filter(|other| rank(*other) < rank(host)).count() < SHARING_COPY_HOLDERS
         }
         other => other.is_some(),
     }
