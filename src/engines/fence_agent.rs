@@ -45,7 +45,7 @@ const LOCK: &str = "fence-agent.lock";
 /// How long one side waits for the other's line.
 const LINE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the agent looks at the host's interfaces.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// After so long without orders, an agent that keeps no server on the network ends.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most probe ports that are read after one wait.
@@ -127,8 +127,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
     let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
     let (shared, own) = (Arc::clone(&state), Arc::clone(&state));
-    let upkeep = thread::Builder::new().spawn(move || keep_up(&own, &probes)).failed_to("start a thread")?;
-    let waker = upkeep.thread().clone();
+    let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&own, &probes)).failed_to("start a thread")?;
+    let waker = maintenance.thread().clone();
     let take_orders = move || {
         for stream in listener.incoming().flatten() {
             let _asked_again =
@@ -137,7 +137,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     };
     thread::Builder::new().spawn(take_orders).failed_to("start a thread")?;
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
-    while !upkeep.is_finished() {
+    while !maintenance.is_finished() {
         let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
         let patience = Timespec::try_from(next.saturating_sub(since_boot())).unwrap_or_default();
         events.clear();
@@ -157,7 +157,7 @@ fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io
 
 /// Makes and removes probe ports. That starts programs, which a hung disk holds up, so the lock is
 /// not held meanwhile.
-fn keep_up(state: &Mutex<State>, probes: &Probes) {
+fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
     let mut last_problem = None;
     let mut taps = Taps::default();
     while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
@@ -179,6 +179,6 @@ fn keep_up(state: &Mutex<State>, probes: &Probes) {
         for network in taps.networks_with_traffic(&in_doubt) {
             held(state).hear_traffic(&network, since_boot());
         }
-        thread::park_timeout(UPKEEP_INTERVAL);
+        thread::park_timeout(MAINTENANCE_INTERVAL);
     }
 }

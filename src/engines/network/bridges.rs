@@ -110,7 +110,7 @@ fn ensure_bridge(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     match site.required_action(card)? {
         BridgeAction::Nothing => Ok(()),
         BridgeAction::Bridge => site.remove_old_gateways().and_then(|()| site.create_bridge(card)),
-        BridgeAction::Upkeep(own) => {
+        BridgeAction::Repair(own) => {
             if own.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
@@ -138,7 +138,7 @@ enum BridgeAction<'a> {
     Nothing,
     Bridge,
     /// Palisade's own bridge exists, but may lack its alias or the gateway's address, or be down.
-    Upkeep(&'a Link),
+    Repair(&'a Link),
 }
 
 impl<'a> HostNetwork<'a> {
@@ -270,9 +270,9 @@ impl<'a> HostNetwork<'a> {
                 true => Ok(BridgeAction::Nothing),
                 false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
             },
-            Some(own) if self.has_gateway(own) => Ok(BridgeAction::Upkeep(own)),
+            Some(own) if self.has_gateway(own) => Ok(BridgeAction::Repair(own)),
             Some(own) => match way()? {
-                None => Ok(BridgeAction::Upkeep(own)),
+                None => Ok(BridgeAction::Repair(own)),
                 Some(way) => waits(&format!(
                     "which gets no gateway because this host reaches {range} already, by {way}; \
                      give the network another range"

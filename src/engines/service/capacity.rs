@@ -42,7 +42,7 @@ impl Service {
                 if self.pools.get(name).is_ok() {
                     self.evict_cached_images(name, 0);
                 }
-                self.pools.end_chore();
+                self.pools.end_maintenance();
                 self.pools.remove(name)
             }
             PoolChange::Scrub => {

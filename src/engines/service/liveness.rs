@@ -152,14 +152,14 @@ impl Service {
             self.pools.mount_degraded(pool);
         }
         let disks = (with_disks && found == Ok(None)).then(|| self.pools.examine(pool).unzip());
-        let chore = disks.as_ref().and_then(|(_, chore)| chore.flatten());
+        let maintenance_work = disks.as_ref().and_then(|(_, maintenance_work)| maintenance_work.flatten());
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
             // A check that has failed says nothing new.
             (check.fault, check.is_running) = (found.unwrap_or(check.fault), false);
         }
-        if let Some(chore) = chore.filter(|_| self.shutdown.allow_start().is_ok())
-            && self.pools.do_chore(pool, chore)
+        if let Some(maintenance_work) = maintenance_work.filter(|_| self.shutdown.allow_start().is_ok())
+            && self.pools.do_maintenance(pool, maintenance_work)
         {
             self.check_disks_soon(pool);
         }

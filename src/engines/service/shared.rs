@@ -159,7 +159,7 @@ impl Service {
         loop {
             for (name, pool) in self.pools.all_shared() {
                 for vps in pool.servers().into_iter().filter(|vps| pool.is_mounted(*vps)) {
-                    if let Err(problem) = self.look_after_image(&image_pool(&name, vps), &pool, vps) {
+                    if let Err(problem) = self.maintain_image(&image_pool(&name, vps), &pool, vps) {
                         tracing::debug!(%vps, "cannot look after an image: {problem}");
                     }
                 }
@@ -168,7 +168,7 @@ impl Service {
         }
     }
 
-    fn look_after_image(&self, name: &str, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
+    fn maintain_image(&self, name: &str, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
         let Some(lock) = self.locks.try_take(vps, LockKind::Power) else { return Ok(()) };
         pool.drop_if_dead(vps, &|| {
             tracing::warn!(%vps, "a server's image takes no more writes: it was fenced, or its client has failed");

@@ -62,7 +62,7 @@ impl Service {
         if self.shutdown.allow_start().is_ok() && !is_system_stopping() {
             return Ok(EngineResponse::ShutDown { has_stopped: false });
         }
-        self.pools.end_chore();
+        self.pools.end_maintenance();
         let noted = self.shutdown.begin();
         // A start checks the flag after it has made its folder, so it is refused or listed here.
         let places = self.places.all();

@@ -70,7 +70,7 @@ pub(super) trait Disks: Sync {
     }
 
     /// Reads every block, and repairs what has a good copy.
-    fn scrub(&self, is_gentle: bool, context: &CallContext) -> Result<Scrubbed, Problem>;
+    fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem>;
 
     /// Mirrors what lies on one disk, and makes room for metadata.
     fn balance(&self, _context: &CallContext) -> Result<(), Problem> {

@@ -1,7 +1,7 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
 
 mod adoption;
-mod care;
+mod maintenance;
 mod damage;
 mod faults;
 mod growth;
@@ -18,8 +18,8 @@ use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCod
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
-use self::care::Care;
-pub use self::care::Chore;
+use self::maintenance::Maintenance;
+pub use self::maintenance::MaintenanceWork;
 use self::site::Site;
 pub(crate) use self::site::folder_flaw;
 use super::{SharedPool, VolumeStore, manifests, rbd, zfs};
@@ -56,7 +56,7 @@ pub struct Pools {
     shared: Mutex<BTreeMap<String, Arc<SharedPool>>>,
     /// Held while a pool is made, opened, grown or removed.
     changing: Mutex<()>,
-    care: Care,
+    maintenance: Maintenance,
 }
 
 impl Pools {
@@ -71,7 +71,7 @@ impl Pools {
                 .map_err(failed("read pools.json"))?,
         };
         let pools = Self {
-            care: Care::open(&folder),
+            maintenance: Maintenance::open(&folder),
             folder,
             records: Mutex::new(records),
             opened: Mutex::default(),

@@ -9,7 +9,7 @@
 
 mod adoption;
 mod call;
-mod chores;
+mod cleanup;
 mod contents;
 mod family;
 mod images;
@@ -186,7 +186,7 @@ impl Zfs {
     fn retire_draft_and_volume(&self, vps: VpsId, family: &ServerDatasets) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
-            chores::unmount(&line.name, &self.folder(vps))?;
+            cleanup::unmount(&line.name, &self.folder(vps))?;
             // The limit would also refuse the rollback, and streams that arrive in this dataset.
             zfs(&["set", "refquota=none", &line.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when

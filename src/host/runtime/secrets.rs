@@ -4,7 +4,7 @@
 mod cipher;
 mod exchange;
 mod store;
-pub(crate) mod upkeep;
+pub(crate) mod maintenance;
 pub(crate) mod vault;
 
 use config::Config;

@@ -82,7 +82,7 @@ use super::peers::paths::PathTracker;
 use super::peers::temporary_signer::{EnrolmentHandler, TemporarySigner};
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
-use super::secrets::upkeep::SecretKeyTask;
+use super::secrets::maintenance::SecretKeyTask;
 use super::secrets::vault::Vault;
 use super::selftest::{DailySelfTest, SelfTest};
 use super::sensing::partners::Partners;
@@ -98,7 +98,7 @@ use super::tasks::feed_downloads::FeedDownloadTask;
 use super::tasks::feeds::FeedTask;
 use super::tasks::geoip::{Examiner, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
-use super::tasks::log_upkeep::LogUpkeep;
+use super::tasks::log_maintenance::LogMaintenance;
 use super::tasks::members::MemberList;
 use super::tasks::sensor_policy::SensorPolicy;
 use super::tasks::sign_ins::SignInTask;
@@ -553,7 +553,7 @@ impl Startup<'_> {
         if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
             self.start_task(AddressReporter::new(host(), own.clone()));
         }
-        self.start_task(LogUpkeep { host: host() });
+        self.start_task(LogMaintenance { host: host() });
         self.start_task(EarlierChoices::new(host()));
         self.start_task(DefaultTimeZone { host: host() });
         self.start_task(SupportNotes { host: host() });

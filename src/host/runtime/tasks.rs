@@ -8,7 +8,7 @@ pub(crate) mod feed_downloads;
 pub(crate) mod feeds;
 pub(crate) mod geoip;
 pub(crate) mod host_status;
-pub(crate) mod log_upkeep;
+pub(crate) mod log_maintenance;
 pub(crate) mod members;
 pub(crate) mod sensor_policy;
 pub(crate) mod sign_ins;

@@ -18,7 +18,7 @@ use crate::program::{command, run, run_watched};
 /// How often a long piece of work is asked for its progress.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// What a gentle scrub reads from each disk in a second: a terabyte takes six hours.
-const GENTLE_BYTES: u64 = 50 << 20;
+const THROTTLED_BYTES: u64 = 50 << 20;
 /// The chunks of data that a balance packs, in turn: those that are used up to so many percent.
 const BALANCE_STEPS: [u8; 5] = [0, 10, 30, 50, 75];
 
@@ -121,13 +121,13 @@ impl Disks for BtrfsDisks {
         }))
     }
 
-    fn scrub(&self, is_gentle: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
+    fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         // A scrub reads what is committed, and outlives a service that was killed.
         File::open(&self.folder).and_then(|own| Ok(rustix::fs::syncfs(own)?)).failed_to("sync the pool")?;
         let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
         let (layout, status) = (self.layout()?, || self.ask(&["scrub", "status", "-R"]));
         let copies = layout.condition().disks.len().min(2) as u64;
-        self.limit_speed(if is_gentle { GENTLE_BYTES } else { 0 });
+        self.limit_speed(if is_throttled { THROTTLED_BYTES } else { 0 });
         let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
             if context.check().is_err() {
                 let _may_have_ended = self.ask(&["scrub", "cancel"]);

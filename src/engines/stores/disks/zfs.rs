@@ -49,7 +49,7 @@ impl Disks for ZfsDisks {
     }
 
     /// ZFS itself lets other I/O go first.
-    fn scrub(&self, _is_gentle: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
+    fn scrub(&self, _is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         self.await_scan(context)?;
         let before = self.condition()?.errors();
         self.zpool(&["scrub"], &[])?;

@@ -7,7 +7,7 @@ use log_format::ids::{RecoveryPointId, VpsId};
 
 use super::call::zfs;
 use super::family::{ROLE, Role};
-use super::{Zfs, chores, mount};
+use super::{Zfs, cleanup, mount};
 use crate::stores::ReadFolder;
 use crate::stores::tree::no_snapshot;
 
@@ -37,7 +37,7 @@ impl Zfs {
     /// Destroys a clone that was made for reading. `zfs destroy` alone would leave the clone
     /// mounted in other mount namespaces, and so fail.
     pub(super) fn destroy_reader(&self, vps: VpsId, clone: &str) -> Result<(), Problem> {
-        chores::unmount(clone, &self.reader_folder(vps))?;
+        cleanup::unmount(clone, &self.reader_folder(vps))?;
         zfs(&["destroy", clone]).map(drop)
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use engine_protocol::{DamagedFile, PoolFlaw};
-use engines::stores::{CallContext, Chore, Pools};
+use engines::stores::{CallContext, MaintenanceWork, Pools};
 use log_format::event::{PoolSite, StoreKind};
 
 use crate::host::{POOL, VPS};
@@ -88,9 +88,9 @@ fn flaws(pools: &Pools) -> Vec<PoolFlaw> {
     pools.examine(POOL).unwrap().0
 }
 
-fn do_chores(pools: &Pools) {
-    while let Some(chore) = pools.examine(POOL).unwrap().1 {
-        assert!(pools.do_chore(POOL, chore));
+fn do_all_maintenance(pools: &Pools) {
+    while let Some(maintenance) = pools.examine(POOL).unwrap().1 {
+        assert!(pools.do_maintenance(POOL, maintenance));
     }
 }
 
@@ -142,7 +142,7 @@ fn a_disk_that_has_missed_writes_never_serves_alone_and_is_brought_up_to_date() 
         sh(&format!("mount -o device={} {} /mnt/srv", second.0, first.0));
         let pools = boot();
         assert!(flaws(&pools).contains(&PoolFlaw::Unmirrored));
-        do_chores(&pools);
+        do_all_maintenance(&pools);
         assert_eq!(flaws(&pools), []);
         power_off(pools, [first]);
         let pools = boot();
@@ -160,7 +160,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
         rot("b", "greeting");
         pools.scrub(POOL, &context).unwrap();
         let blamed = vec![PoolFlaw::FailingDisk(Some(disks[1].0.clone()))];
-        assert_eq!(pools.examine(POOL), Some((blamed, None::<Chore>)));
+        assert_eq!(pools.examine(POOL), Some((blamed, None::<MaintenanceWork>)));
         pools.scrub(POOL, &context).unwrap();
         assert_eq!(flaws(&pools), []);
 

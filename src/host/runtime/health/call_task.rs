@@ -32,7 +32,7 @@ const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 const STREAMS_OF_A_SECOND: u32 = 1_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 /// How often old records are removed, and a ledger learns the phones that the host knows.
-const UPKEEP: Duration = Duration::from_secs(60);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a host must have had a leader before it takes a server that it lacks for deleted.
 const CATCHING_UP: Duration = Duration::from_secs(5);
 /// The store takes at most one part in so many of the room on its disk, which the log needs too.
@@ -45,7 +45,7 @@ pub(crate) struct CallTask {
     next_reading: Duration,
     /// Whether the engine service may count audio.
     is_counting: bool,
-    next_upkeep: Duration,
+    next_maintenance: Duration,
     led_since: Option<Duration>,
     /// The revision of the servers' state for which the store was last tidied.
     tidied: Option<u64>,
@@ -61,8 +61,8 @@ impl BackgroundTask for CallTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let now = self.host.clocks.now().monotonic;
-        if self.next_upkeep <= now {
-            (self.next_upkeep, self.tidied, self.informed) = (now + UPKEEP, None, BTreeSet::new());
+        if self.next_maintenance <= now {
+            (self.next_maintenance, self.tidied, self.informed) = (now + MAINTENANCE_INTERVAL, None, BTreeSet::new());
         }
         // Audio is read after the messages are taken, so a call that has ended has all its packets.
         let mut step = self.gather();
@@ -117,7 +117,7 @@ impl BackgroundTask for CallTask {
 
 impl CallTask {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, sensors: Arc<SensorState>) -> Self {
-        let (next_reading, next_upkeep, tidied, informed, audio_problem, store_problem) = Default::default();
+        let (next_reading, next_maintenance, tidied, informed, audio_problem, store_problem) = Default::default();
         let engines = Client::at(config.engines.clone());
         Self {
             host,
@@ -126,7 +126,7 @@ impl CallTask {
             next_reading,
             is_counting: true,
             led_since: None,
-            next_upkeep,
+            next_maintenance,
             tidied,
             informed,
             audio_problem,

@@ -118,12 +118,12 @@ impl ChapterWorker {
         match order {
             ChapterJob::Seal(order) => {
                 let log = (self.host.identity.cluster, &self.history);
-                let seal = seal::seal(&StdDisk, &self.host.data, log, order, &mut gently())?;
+                let seal = seal::seal(&StdDisk, &self.host.data, log, order, &mut throttle())?;
                 tracing::info!(%seal, "chapter sealed");
                 self.host.inbox.answer(Input::Sealed { seal: Box::new(seal) });
             }
             ChapterJob::Count(order) => {
-                let counts = seal::count(&self.history, *order, &mut gently());
+                let counts = seal::count(&self.history, *order, &mut throttle());
                 // The leader asks again, so a failed count must not delay other jobs.
                 let counts = counts.inspect_err(|error| {
                     let chapter = order.chapter;
@@ -163,7 +163,7 @@ impl ChapterWorker {
         let held = self.host.views().attacks.parts();
         let repair_sources = &mut Others { worker: self, first: None };
         let HousekeepingResult { answer, result } =
-            housekeeping.work(&mut HousekeepingContext { history: &self.history, repair_sources, held: &held, pause: &mut gently() });
+            housekeeping.work(&mut HousekeepingContext { history: &self.history, repair_sources, held: &held, pause: &mut throttle() });
         if matches!(housekeeping, Housekeeping::Mend(_)) {
             self.count_awaited();
         }
@@ -236,7 +236,7 @@ impl RepairSources for Others<'_> {
 }
 
 /// Pauses after every [`STEP`] calls.
-fn gently() -> impl FnMut() {
+fn throttle() -> impl FnMut() {
     let mut steps = 0;
     move || {
         steps += 1;

@@ -13,11 +13,11 @@ use crate::runtime::state::SharedState;
 
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-pub(crate) struct LogUpkeep {
+pub(crate) struct LogMaintenance {
     pub(crate) host: Arc<HostHandle>,
 }
 
-impl BackgroundTask for LogUpkeep {
+impl BackgroundTask for LogMaintenance {
     const NAME: &'static str = "log_upkeep";
 
     async fn run_once(&mut self) -> TaskOutcome {

@@ -50,35 +50,35 @@ struct History {
 
 /// Work that a pool needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Chore {
+pub enum MaintenanceWork {
     /// Mirror what lies on one disk, and make room for metadata.
     Balance,
     /// Read everything, gently, and repair it.
     Scrub,
 }
 
-pub(super) struct Care {
+pub(super) struct Maintenance {
     path: PathBuf,
     /// By the pool's name. It is as on disk.
     histories: Mutex<BTreeMap<String, History>>,
     /// A host works on one pool at a time.
     work: Locks<()>,
     /// The last chore, which gives way to a request.
-    chore: Mutex<Option<(Chore, CallContext)>>,
+    maintenance_work: Mutex<Option<(MaintenanceWork, CallContext)>>,
 }
 
-impl Care {
+impl Maintenance {
     pub(super) fn open(folder: &Path) -> Self {
         let path = folder.join(FILE);
         let read = records::read(&path).inspect_err(|problem| tracing::warn!("{problem}"));
         let histories = Mutex::new(read.ok().flatten().unwrap_or_default());
-        Self { path, histories, work: Locks::new(), chore: Mutex::default() }
+        Self { path, histories, work: Locks::new(), maintenance_work: Mutex::default() }
     }
 }
 
 impl History {
     /// A clock that was set back makes the work due.
-    fn chore(&self, condition: &Condition, now: SystemTime) -> Option<Chore> {
+    fn maintenance_work(&self, condition: &Condition, now: SystemTime) -> Option<MaintenanceWork> {
         let is_older = |at: Option<SystemTime>, age| {
             at.is_none_or(|at| {
                 now.duration_since(at).map_or_else(|ahead| age <= ahead.duration(), |own| age <= own)
@@ -87,17 +87,17 @@ impl History {
         let needs_repair = self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
         let is_due = is_older(self.scrubbed_at.or(self.since), SCRUB_INTERVAL);
         let by_urgency = [
-            (condition.lacks_metadata, Chore::Balance),
-            (self.has_lacked_disk, Chore::Scrub),
-            (condition.is_unmirrored, Chore::Balance),
-            (needs_repair || is_due || (self.is_unproven && condition.worst().is_none()), Chore::Scrub),
+            (condition.lacks_metadata, MaintenanceWork::Balance),
+            (self.has_lacked_disk, MaintenanceWork::Scrub),
+            (condition.is_unmirrored, MaintenanceWork::Balance),
+            (needs_repair || is_due || (self.is_unproven && condition.worst().is_none()), MaintenanceWork::Scrub),
         ];
         by_urgency.into_iter().find(|own| own.0 && !condition.has_missing_disk()).map(|own| own.1)
     }
 }
 
 /// A pool with the tools of its file system.
-struct Subject {
+struct PoolWithDisks {
     record: Record,
     disks: Box<dyn Disks>,
     /// Whether Palisade has made the file system.
@@ -111,7 +111,7 @@ impl Pools {
     }
 
     /// `None`: the pool is neither on btrfs nor on ZFS.
-    fn subject(&self, name: &str) -> Result<Option<Subject>, Problem> {
+    fn with_disks(&self, name: &str) -> Result<Option<PoolWithDisks>, Problem> {
         let record = self.record_of(name)?;
         let (site, is_in_file) = (self.site(&record), matches!(record.site, PoolSite::Loop(_)));
         let (disks, is_of_setup): (Box<dyn Disks>, bool) = match record.kind {
@@ -127,22 +127,22 @@ impl Pools {
             }
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => return Ok(None),
         };
-        Ok(Some(Subject { record, disks, is_ours: is_in_file || is_of_setup }))
+        Ok(Some(PoolWithDisks { record, disks, is_ours: is_in_file || is_of_setup }))
     }
 
-    fn subject_of_request(&self, name: &str) -> Result<Subject, Problem> {
+    fn requested_pool(&self, name: &str) -> Result<PoolWithDisks, Problem> {
         if !self.is_shared(name) {
             self.get(name)?;
         }
         let refusal =
             || invalid(format!("the pool {name} is neither on btrfs nor on ZFS; use the tools of its disks"));
-        self.subject(name)?.ok_or_else(refusal)
+        self.with_disks(name)?.ok_or_else(refusal)
     }
 
     /// Changes what is remembered of a pool, and returns it. A full disk keeps no repair from going on.
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
         let (location, known) = (self.site(record).location(), self.finished_records());
-        let mut all = held(&self.care.histories);
+        let mut all = held(&self.maintenance.histories);
         let before = all.get(&record.name).filter(|own| own.location == location).cloned();
         let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
         let mut history = before.clone().unwrap_or_else(new);
@@ -150,14 +150,14 @@ impl Pools {
         if before.as_ref() != Some(&history) {
             all.retain(|name, _| known.iter().any(|own| own.name == *name));
             all.insert(record.name.clone(), history.clone());
-            if let Err(problem) = records::write(&self.care.path, &*all) {
+            if let Err(problem) = records::write(&self.maintenance.path, &*all) {
                 tracing::warn!("{problem}");
             }
         }
         history
     }
 
-    fn look_at(&self, Subject { record, disks, .. }: &Subject) -> Result<(Condition, History), Problem> {
+    fn look_at(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
         let (condition, known) = (disks.condition()?, self.remember(record, |_| {}));
         // While a disk misses writes, the others' last commit is noted again and again.
         let is_current = known.mirror.as_ref().is_some_and(|own| own.has(condition.disks.len()));
@@ -175,57 +175,57 @@ impl Pools {
     }
 
     /// What is wrong with the disks of a pool, and the work that is due; `None` if that cannot be told.
-    pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<Chore>)> {
-        let Some(subject) = self.subject(name).ok()? else {
+    pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<MaintenanceWork>)> {
+        let Some(pool) = self.with_disks(name).ok()? else {
             let has_none =
                 matches!(self.record_of(name).ok()?.site, PoolSite::Loop(_)) || self.is_shared(name);
             return has_none.then(Default::default);
         };
-        let (condition, history) = self.look_at(&subject).ok()?;
+        let (condition, history) = self.look_at(&pool).ok()?;
         let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
-        let chore = history.chore(&condition, SystemTime::now()).filter(|_| subject.is_ours && !is_paused);
+        let maintenance_work = history.maintenance_work(&condition, SystemTime::now()).filter(|_| pool.is_ours && !is_paused);
         // A file is no disk that could be replaced.
-        let worst = condition.worst().filter(|_| !matches!(subject.record.site, PoolSite::Loop(_)));
+        let worst = condition.worst().filter(|_| !matches!(pool.record.site, PoolSite::Loop(_)));
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
             worst.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
             is_unmirrored.then_some(PoolFlaw::Unmirrored),
-            (condition.lacks_metadata && chore.is_none()).then_some(PoolFlaw::LacksMetadata),
+            (condition.lacks_metadata && maintenance_work.is_none()).then_some(PoolFlaw::LacksMetadata),
             history.damage.map(PoolFlaw::Damaged),
             history.failure.map(PoolFlaw::Unscrubbed),
         ];
-        Some((flaws.into_iter().flatten().collect(), chore))
+        Some((flaws.into_iter().flatten().collect(), maintenance_work))
     }
 
     /// Does what [`Self::examine`] has found due, unless other work is under way. Returns whether
     /// it has tried.
-    pub fn do_chore(&self, name: &str, chore: Chore) -> bool {
-        let Some(_work) = self.care.work.try_acquire(()) else {
+    pub fn do_maintenance(&self, name: &str, maintenance_work: MaintenanceWork) -> bool {
+        let Some(_work) = self.maintenance.work.try_acquire(()) else {
             // A scrub takes hours, for which metadata cannot wait.
-            if let (Chore::Balance, Some((Chore::Scrub, scrub))) = (chore, &*held(&self.care.chore)) {
+            if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) = (maintenance_work, &*held(&self.maintenance.maintenance_work)) {
                 scrub.cancel();
             }
             return false;
         };
-        let (Ok(Some(subject)), context) = (self.subject(name), CallContext::default()) else { return false };
-        *held(&self.care.chore) = Some((chore, context.clone()));
-        tracing::info!(pool = name, ?chore, "looks after a pool");
-        let done = subject.disks.await_replacement(&context).and_then(|()| match chore {
-            Chore::Balance => subject.disks.balance(&context),
-            Chore::Scrub => background::run(Priority::Background, || {
-                self.scrub_subject(&subject, true, &context).map(drop)
+        let (Ok(Some(pool)), context) = (self.with_disks(name), CallContext::default()) else { return false };
+        *held(&self.maintenance.maintenance_work) = Some((maintenance_work, context.clone()));
+        tracing::info!(pool = name, chore = ?maintenance_work, "looks after a pool");
+        let done = pool.disks.await_replacement(&context).and_then(|()| match maintenance_work {
+            MaintenanceWork::Balance => pool.disks.balance(&context),
+            MaintenanceWork::Scrub => background::run(Priority::Background, || {
+                self.scrub_pool(&pool, true, &context).map(drop)
             }),
         });
         let failure = done.err().filter(|_| context.check().is_ok());
-        failure.iter().for_each(|problem| tracing::warn!(pool = name, ?chore, "{problem}"));
+        failure.iter().for_each(|problem| tracing::warn!(pool = name, chore = ?maintenance_work, "{problem}"));
         let is_still_due = |(condition, history): (Condition, History)| {
-            history.chore(&condition, SystemTime::now()) == Some(chore)
+            history.maintenance_work(&condition, SystemTime::now()) == Some(maintenance_work)
         };
-        let must_pause = self.look_at(&subject).map_or(true, is_still_due);
-        self.remember(&subject.record, |history| {
+        let must_pause = self.look_at(&pool).map_or(true, is_still_due);
+        self.remember(&pool.record, |history| {
             history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
-            if let Some(problem) = failure.filter(|_| chore == Chore::Scrub) {
+            if let Some(problem) = failure.filter(|_| maintenance_work == MaintenanceWork::Scrub) {
                 history.failure = Some(problem.detail);
             }
         });
@@ -233,19 +233,19 @@ impl Pools {
     }
 
     /// Ends the chore that is under way, which would keep its pool from being unmounted.
-    pub(crate) fn end_chore(&self) {
-        held(&self.care.chore).iter().for_each(|(_, context)| context.cancel());
+    pub(crate) fn end_maintenance(&self) {
+        held(&self.maintenance.maintenance_work).iter().for_each(|(_, context)| context.cancel());
     }
 
-    fn scrub_subject(
+    fn scrub_pool(
         &self,
-        subject: &Subject,
-        is_gentle: bool,
+        pool: &PoolWithDisks,
+        is_throttled: bool,
         context: &CallContext,
     ) -> Result<Scrubbed, Problem> {
-        let Subject { record, disks, .. } = subject;
+        let PoolWithDisks { record, disks, .. } = pool;
         let (has_lacked_disk, found) =
-            (self.look_at(subject)?.1.has_lacked_disk, disks.scrub(is_gentle, context)?);
+            (self.look_at(pool)?.1.has_lacked_disk, disks.scrub(is_throttled, context)?);
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
@@ -253,7 +253,7 @@ impl Pools {
         let damage = damage.filter(|_| !is_unproven);
         // A disk that has been away has old blocks, which say nothing against it. Other errors stay
         // counted until a person has asked for a scrub that finds none.
-        if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_gentle && found == Scrubbed::Clean) {
+        if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_throttled && found == Scrubbed::Clean) {
             disks.reset_errors()?;
         }
         let (errors, scrubbed_at) = (disks.condition()?.errors(), Some(SystemTime::now()));
@@ -273,23 +273,23 @@ impl Pools {
 
     /// Scrubs and balances a pool. It fails unless all is whole afterwards.
     pub fn scrub(&self, name: &str, context: &CallContext) -> Result<(), Problem> {
-        let subject = self.subject_of_request(name)?;
-        self.end_chore();
-        let _work = self.care.work.wait((), context)?;
-        subject.disks.await_replacement(context)?;
-        if subject.disks.condition()?.has_missing_disk() {
+        let pool = self.requested_pool(name)?;
+        self.end_maintenance();
+        let _work = self.maintenance.work.wait((), context)?;
+        pool.disks.await_replacement(context)?;
+        if pool.disks.condition()?.has_missing_disk() {
             let advice = format!("run `palisade storage replace {name} {MISSING_DISK} NEW-DISK`");
             return Err(invalid(format!("a disk of the pool {name} is missing; {advice}")));
         }
-        if self.scrub_subject(&subject, false, context)? == Scrubbed::Damaged {
+        if self.scrub_pool(&pool, false, context)? == Scrubbed::Damaged {
             return Err(failed(format!(
                 "the pool {name} has errors that cannot be repaired; its alert names the files, or the disk"
             )));
         }
-        self.balance(&subject, context)
+        self.balance(&pool, context)
     }
 
-    fn balance(&self, Subject { record, disks, .. }: &Subject, context: &CallContext) -> Result<(), Problem> {
+    fn balance(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks, context: &CallContext) -> Result<(), Problem> {
         disks.balance(context)?;
         if disks.condition()?.lacks_metadata {
             let advice = "remove a snapshot or move a server, and try again";
@@ -305,17 +305,17 @@ impl Pools {
         (old, new): (&str, &str),
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let subject = self.subject_of_request(name)?;
-        if let PoolSite::Loop(_) = subject.record.site {
+        let pool = self.requested_pool(name)?;
+        if let PoolSite::Loop(_) = pool.record.site {
             return Err(invalid(format!("the pool {name} is in a file, and has no disk of its own")));
         }
-        self.end_chore();
-        let _work = self.care.work.wait((), context)?;
-        subject.disks.await_replacement(context)?;
-        let all = subject.disks.condition()?.disks;
+        self.end_maintenance();
+        let _work = self.maintenance.work.wait((), context)?;
+        pool.disks.await_replacement(context)?;
+        let all = pool.disks.condition()?.disks;
         match (all.iter().find(|disk| disk.is(old)), all.iter().any(|disk| disk.is(new))) {
             (Some(disk), false) => {
-                disks::check_blank(new).and_then(|()| subject.disks.replace(disk, new, context))?
+                disks::check_blank(new).and_then(|()| pool.disks.replace(disk, new, context))?
             }
             // An earlier call has done it.
             (None, true) => {}
@@ -327,24 +327,24 @@ impl Pools {
                 return Err(invalid(format!("the pool {name} has no disk {}; name {choice}", quoted(old))));
             }
         }
-        let condition = subject.disks.condition()?;
+        let condition = pool.disks.condition()?;
         let count = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
         if count(&all).max(1) <= count(&condition.disks) {
             return Err(failed(format!("the pool {name} still has the old disk; `dmesg` says why")));
         }
-        let mirror = subject.disks.mirror(&condition)?;
-        self.remember(&subject.record, |history| {
+        let mirror = pool.disks.mirror(&condition)?;
+        self.remember(&pool.record, |history| {
             history.mirror = mirror;
             history.has_lacked_disk &= old != MISSING_DISK;
         });
-        if condition.has_missing_disk() { Ok(()) } else { self.balance(&subject, context) }
+        if condition.has_missing_disk() { Ok(()) } else { self.balance(&pool, context) }
     }
 
     /// Mounts the mirror below a pool that is not there, if it lacks one disk.
     pub(crate) fn mount_degraded(&self, name: &str) {
         let Ok(record) = self.record_of(name) else { return };
         let location = self.site(&record).location();
-        let known = held(&self.care.histories).get(name).filter(|own| own.location == location).cloned();
+        let known = held(&self.maintenance.histories).get(name).filter(|own| own.location == location).cloned();
         match known.and_then(|own| own.mirror).map(|mirror| mirror.mount_degraded()) {
             Some(Ok(true)) => tracing::warn!(pool = name, "has mounted a mirror without one of its disks"),
             Some(Err(problem)) => {
@@ -364,19 +364,19 @@ mod tests {
         let (day, began) = (REPAIR_INTERVAL, SystemTime::UNIX_EPOCH + 12 * SCRUB_INTERVAL);
         let history =
             History { since: Some(began), scrubbed_at: Some(began), errors: 2, ..History::default() };
-        let chore = |name: Option<&str>, errors, now| {
+        let maintenance_work = |name: Option<&str>, errors, now| {
             let disks = vec![Disk { id: "1".to_owned(), name: name.map(str::to_owned), errors }];
-            history.chore(&Condition { disks, ..Condition::default() }, now)
+            history.maintenance_work(&Condition { disks, ..Condition::default() }, now)
         };
         let disk = Some("/dev/sdb");
         let spared = [
-            chore(disk, 2, began + 29 * day),
-            chore(disk, 3, began + day / 2),
-            chore(None, 3, began + 40 * day),
+            maintenance_work(disk, 2, began + 29 * day),
+            maintenance_work(disk, 3, began + day / 2),
+            maintenance_work(None, 3, began + 40 * day),
         ];
         assert_eq!(spared, [None; 3]);
         let due =
-            [chore(disk, 2, began + 30 * day), chore(disk, 3, began + day), chore(disk, 2, began - 31 * day)];
-        assert_eq!(due, [Some(Chore::Scrub); 3]);
+            [maintenance_work(disk, 2, began + 30 * day), maintenance_work(disk, 3, began + day), maintenance_work(disk, 2, began - 31 * day)];
+        assert_eq!(due, [Some(MaintenanceWork::Scrub); 3]);
     }
 }

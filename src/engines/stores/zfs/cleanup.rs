@@ -60,11 +60,11 @@ impl Zfs {
         if self.is_sending(vps) {
             return false;
         }
-        let Some(chore) = family.cleanup_steps().find(|chore| !skipped.contains(chore)) else {
+        let Some(step) = family.cleanup_steps().find(|step| !skipped.contains(step)) else {
             family.cleanup_warnings().for_each(|obstacle| self.warn(vps, obstacle));
             return false;
         };
-        let done = match &chore {
+        let done = match &step {
             CleanupStep::Destroy(name)
                 if family.dataset_named(name).is_some_and(|line| line.role == Role::Reader) =>
             {
@@ -76,7 +76,7 @@ impl Zfs {
         };
         if let Err(problem) = done {
             self.warn(vps, problem.detail);
-            skipped.insert(chore);
+            skipped.insert(step);
         }
         true
     }
