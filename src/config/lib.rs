@@ -76,7 +76,7 @@ pub struct Config {
     /// The seconds for which replicated servers run on after Palisade has stopped in order.
     pub long_lease_seconds: u32,
     /// How long a matter of set-up must last before its alert is recorded and mailed.
-    pub alert_patience: Duration,
+    pub alert_delay: Duration,
     /// From where files of others may come.
     pub outside: Outside,
     /// What messages to the webhook are signed with.

@@ -103,7 +103,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         ),
         lease_seconds: context.lease(file.vps.lease_seconds.as_ref())?,
         long_lease_seconds: context.long_lease(file.vps.long_lease_seconds.as_ref())?,
-        alert_patience: Duration::from_secs(file.alerts.patience_seconds.unwrap_or(300).into()),
+        alert_delay: Duration::from_secs(file.alerts.patience_seconds.unwrap_or(300).into()),
         license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
         outside: Outside {
             allow: context.networks("outside.allow", &file.outside.allow)?,

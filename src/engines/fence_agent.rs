@@ -139,9 +139,9 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
     while !maintenance.is_finished() {
         let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
-        let patience = Timespec::try_from(next.saturating_sub(since_boot())).unwrap_or_default();
+        let timeout = Timespec::try_from(next.saturating_sub(since_boot())).unwrap_or_default();
         events.clear();
-        let _interrupted = epoll::wait(&frames, spare_capacity(&mut events), Some(&patience));
+        let _interrupted = epoll::wait(&frames, spare_capacity(&mut events), Some(&timeout));
     }
     Ok(())
 }

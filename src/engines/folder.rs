@@ -75,7 +75,7 @@ pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
 }
 
 /// Ends the process that holds a lock, which may take so long before it is killed.
-pub(crate) fn take_lock(path: &Path, patience: Duration) -> Result<File, Problem> {
+pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(path).failed_to("open the service's lock")?;
     let start = Instant::now();
@@ -84,7 +84,7 @@ pub(crate) fn take_lock(path: &Path, patience: Duration) -> Result<File, Problem
         // it.
         if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
             let _ended =
-                kill_process(holder, if start.elapsed() < patience { Signal::TERM } else { Signal::KILL });
+                kill_process(holder, if start.elapsed() < timeout { Signal::TERM } else { Signal::KILL });
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });

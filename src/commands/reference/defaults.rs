@@ -142,7 +142,7 @@ fn records(table: &mut Table) {
 fn mail(table: &mut Table) {
     let notifications = Notifications::default();
     let each_attack = on_or_off(notifications.each_attack);
-    let patience = format_seconds(configuration::minimal().alert_patience.as_secs());
+    let patience = format_seconds(configuration::minimal().alert_delay.as_secs());
     table.area = "Mail";
     table.command("A mail for each attack", each_attack, "notifications set --each-attack");
     table.command("Time of the daily summary", notifications.daily_at(), "notifications set --daily");

@@ -107,18 +107,18 @@ impl Read for Timed {
 
 struct Line {
     stream: BufReader<Timed>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl Line {
     /// Connects, and skips what the agent still had to say to an earlier connection.
-    fn open(machine: &Machine, patience: Duration) -> io::Result<Self> {
+    fn open(machine: &Machine, timeout: Duration) -> io::Result<Self> {
         if machine.has_ended() {
             return Err(io::Error::other("the machine has ended"));
         }
-        let socket = qmp::open(&machine.place.folder.join(SOCKET), patience)?;
+        let socket = qmp::open(&machine.place.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
-        let mut line = Self { stream: BufReader::new(Timed(socket, Instant::now())), patience };
+        let mut line = Self { stream: BufReader::new(Timed(socket, Instant::now())), timeout };
         let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
         line.send("guest-sync-delimited", json!({"id": id}))?;
         // The deadline of the reads ends this loop.
@@ -132,7 +132,7 @@ impl Line {
 
     fn send(&mut self, command: &str, arguments: Value) -> io::Result<()> {
         let Timed(socket, deadline) = self.stream.get_mut();
-        *deadline = Instant::now() + self.patience;
+        *deadline = Instant::now() + self.timeout;
         socket.write_all(format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes())
     }
 

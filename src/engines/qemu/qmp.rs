@@ -37,12 +37,12 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Connects to a socket of QEMU. `patience` is the timeout of each read and write.
-pub(super) fn open(path: &Path, patience: Duration) -> io::Result<UnixStream> {
+pub(super) fn open(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
     let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     let stream = UnixStream::from(socket);
-    stream.set_read_timeout(Some(patience))?;
+    stream.set_read_timeout(Some(timeout))?;
     // The write timeout also limits how long `connect` waits.
-    stream.set_write_timeout(Some(patience))?;
+    stream.set_write_timeout(Some(timeout))?;
     let path = ShortPath::to(path)?;
     net::connect(&stream, &SocketAddrUnix::new(path.as_ref())?)?;
     Ok(stream)
@@ -50,13 +50,13 @@ pub(super) fn open(path: &Path, patience: Duration) -> io::Result<UnixStream> {
 
 impl Qmp {
     /// Connects to a machine's QMP socket. `patience` is the timeout of each read and write.
-    pub(super) fn connect(folder: &Path, patience: Duration) -> Result<Self, Problem> {
-        Self::connect_to(&folder.join(SOCKET), patience)
+    pub(super) fn connect(folder: &Path, timeout: Duration) -> Result<Self, Problem> {
+        Self::connect_to(&folder.join(SOCKET), timeout)
     }
 
-    pub(super) fn connect_to(socket: &Path, patience: Duration) -> Result<Self, Problem> {
+    pub(super) fn connect_to(socket: &Path, timeout: Duration) -> Result<Self, Problem> {
         let mut qmp = Self {
-            stream: BufReader::new(open(socket, patience).failed_to("reach QEMU")?),
+            stream: BufReader::new(open(socket, timeout).failed_to("reach QEMU")?),
             has_skipped_event: false,
         };
         qmp.ask("qmp_capabilities", json!({}))?;

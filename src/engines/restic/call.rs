@@ -14,7 +14,7 @@ use rustix::fs::OFlags;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::Repository;
-use super::failure::{Failure, Messages, PATIENCE};
+use super::failure::{Failure, Messages, TIMEOUT};
 use super::location::Place;
 use super::sandbox::{self, Mounts};
 use crate::problem::IoContext;
@@ -126,7 +126,7 @@ impl Repository<'_> {
                 checked_at = Instant::now();
                 let written = work.measure(running.0.id(), output.total_bytes + errors.total_bytes);
                 call.watch.map_or(Ok(()), |watch| watch(written))?;
-                if work.at.elapsed() >= PATIENCE {
+                if work.at.elapsed() >= TIMEOUT {
                     return Err(messages.stall(self.is_folder_full()));
                 }
             }

@@ -11,7 +11,7 @@ use super::location::Location;
 use crate::problem::quoted;
 
 /// How long restic may make no progress, or retry one request. By itself it retries for 15 minutes.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 /// How often the first request to a repository may fail.
 const MAX_TRIES_TO_OPEN: u32 = 2;
 const MAX_LINES: usize = 16;
@@ -196,7 +196,7 @@ impl<'a> Messages<'a> {
         matches!(cause, Some(Cause::Full | Cause::Refused | Cause::Untrusted))
             || (cause == Some(Cause::Damaged) && *tries > MAX_TRIES_TO_OPEN)
             || (request.contains("<config/") && *tries >= MAX_TRIES_TO_OPEN)
-            || (*tries > MAX_TRIES_TO_OPEN && now.saturating_sub(*since) >= PATIENCE / 2)
+            || (*tries > MAX_TRIES_TO_OPEN && now.saturating_sub(*since) >= TIMEOUT / 2)
     }
 
     fn cause_in(&self, line: &str) -> Option<Cause> {
@@ -279,7 +279,7 @@ impl<'a> Messages<'a> {
             Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {place}")),
             Cause::Stalled => (
                 ProblemCode::CopyTimeout,
-                format!("the repository {place} has been silent for {} s: {said}", PATIENCE.as_secs()),
+                format!("the repository {place} has been silent for {} s: {said}", TIMEOUT.as_secs()),
             ),
             Cause::Incomplete => {
                 (ProblemCode::EngineFailed, format!("restic could not read all files of the server: {said}"))

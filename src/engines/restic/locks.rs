@@ -14,7 +14,7 @@ use log_format::event::Problem;
 
 use super::Repository;
 use super::call::Call;
-use super::failure::{Cause, Failure, PATIENCE};
+use super::failure::{Cause, Failure, TIMEOUT};
 use crate::process::wait_for;
 use crate::{files, records};
 
@@ -71,7 +71,7 @@ impl Repository<'_> {
         let began = Instant::now();
         loop {
             match self.run(call, read) {
-                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < PATIENCE => {
+                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < TIMEOUT => {
                     self.unlock()?;
                     wait_for(RETRY_DELAY, || self.context.check().is_err());
                 }

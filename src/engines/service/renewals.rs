@@ -18,7 +18,7 @@ use crate::records::held;
 
 const MAX_AHEAD: Duration = Duration::from_secs(25 * 3_600);
 /// How long the extension of leases waits for the disk. An old end on disk is only too early.
-const SAVE_PATIENCE: Duration = Duration::from_millis(250);
+const SAVE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The most saves in the background: one that writes, and one that will write the newest ends.
 const MAX_SAVES: usize = 2;
 /// The most threads that announce the servers of one request.
@@ -122,7 +122,7 @@ impl Service {
             let _too_late = done.send(saved);
         });
         started.inspect_err(|_| _ = saves.fetch_sub(1, Ordering::SeqCst))?;
-        outcome.recv_timeout(SAVE_PATIENCE).unwrap_or(Ok(()))
+        outcome.recv_timeout(SAVE_TIMEOUT).unwrap_or(Ok(()))
     }
 
     /// Saves the leases and brings every port in line with them, however long the disk takes.

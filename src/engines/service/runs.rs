@@ -142,10 +142,10 @@ impl Runs {
     }
 
     /// Waits until the process of a run ends, or the time is over.
-    pub(super) fn wait_for_ends(&self, patience: Duration) {
+    pub(super) fn wait_for_ends(&self, timeout: Duration) {
         let mut events = Vec::with_capacity(MAX_EVENTS);
-        let patience = Timespec::try_from(patience).unwrap_or_default();
-        let _interrupted = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&patience));
+        let timeout = Timespec::try_from(timeout).unwrap_or_default();
+        let _interrupted = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&timeout));
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
                 if entry.live.take_if(|live| u64::from(live.id) == id).is_some() {

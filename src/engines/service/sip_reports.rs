@@ -119,13 +119,13 @@ impl Relay {
     }
 
     /// Waits for datagrams, relays one of each container, and drops the listeners of ended ones.
-    fn relay_once(&mut self, patience: Duration) -> Result<(), Problem> {
+    fn relay_once(&mut self, timeout: Duration) -> Result<(), Problem> {
         let mut watched = Vec::with_capacity(2 * self.listeners.len());
         for Listener { open, budget, .. } in self.listeners.values() {
             let wanted = if *budget == 0 { PollFlags::empty() } else { PollFlags::IN };
             watched.extend([PollFd::new(&open.init, PollFlags::IN), PollFd::new(&open.socket, wanted)]);
         }
-        match poll(&mut watched, Some(&Timespec::try_from(patience).unwrap_or_default())) {
+        match poll(&mut watched, Some(&Timespec::try_from(timeout).unwrap_or_default())) {
             Ok(0) | Err(Errno::INTR) => return Ok(()),
             other => other.failed_to("wait for reports")?,
         };

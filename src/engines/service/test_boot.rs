@@ -35,7 +35,7 @@ const STARVED_CPU_DIVISOR: u32 = 4;
 /// The most steps that a starved guest gets on top: six minutes for a container.
 const MAX_STARVED_STEPS: u32 = 72;
 /// How long a PBX that answers from nearby has to answer from outside. It may get its route back.
-const OUTSIDE_PATIENCE: Duration = Duration::from_secs(10);
+const OUTSIDE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
     place.folder.join(TEST_BOOT_MARKER).exists()
@@ -92,7 +92,7 @@ impl Service {
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.card.is_some();
         let ask = HealthProbe::of(check, definition.card.clone()).filter(|_| can_be_asked);
         let boot_limit = engine(definition.engine).boot_limit();
-        let mut patience = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
+        let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut mender = Mender::default();
         let mut next_look = Duration::ZERO;
         let mut best = HealthCheckResult::Silent;
@@ -105,12 +105,12 @@ impl Service {
             }
             let waited = start.elapsed();
             let process = guest.main_process().and_then(|main| Process::open(main.identity.0));
-            let is_over = match (alive_at, &mut patience) {
+            let is_over = match (alive_at, &mut deadline) {
                 _ if best == HealthCheckResult::Answered => MIN_TEST_BOOT_TIME <= waited,
-                (Some(at), _) => at + OUTSIDE_PATIENCE <= waited,
-                (None, Some(patience)) => {
-                    patience.note(process.as_ref().is_some_and(Process::is_any_thread_active));
-                    patience.is_over(waited, || guest.processor_time())?
+                (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
+                (None, Some(deadline)) => {
+                    deadline.note(process.as_ref().is_some_and(Process::is_any_thread_active));
+                    deadline.is_over(waited, || guest.processor_time())?
                 }
                 (None, None) => boot_limit <= waited,
             };
@@ -223,11 +223,11 @@ mod tests {
     /// When the wait ends, or fails. `guest` says for each second whether the guest is active, and
     /// the milliseconds that it has used.
     fn seconds_waited(boot_limit: u64, guest: impl Fn(u64) -> (bool, u64)) -> Result<u64, u64> {
-        let mut patience = BootDeadline::new(Duration::from_secs(boot_limit));
+        let mut deadline = BootDeadline::new(Duration::from_secs(boot_limit));
         let look = |second| {
             let (is_active, used) = guest(second);
-            patience.note(is_active);
-            match patience.is_over(Duration::from_secs(second), || Some(Duration::from_millis(used))) {
+            deadline.note(is_active);
+            match deadline.is_over(Duration::from_secs(second), || Some(Duration::from_millis(used))) {
                 Ok(is_over) => is_over.then_some(Ok(second)),
                 Err(_) => Some(Err(second)),
             }

@@ -292,16 +292,16 @@ impl SharedPool {
         device.mount(&claims.admit(image, epoch, || device.map())?, stage == Stage::New)
     }
 
-    fn disconnect(&self, vps: VpsId, patience: Duration) -> Result<(), Problem> {
+    fn disconnect(&self, vps: VpsId, timeout: Duration) -> Result<(), Problem> {
         held(&self.stores).remove(&vps);
-        self.device(vps).close(patience)
+        self.device(vps).close(timeout)
     }
 
     /// Disconnects all images, which stay this host's. Call it before the network goes down.
     pub(super) fn disconnect_all(&self) -> Result<(), Problem> {
         let all = self.servers();
-        let patience = if all.is_empty() || self.probe().is_ok() { FLUSH_TIMEOUT } else { Duration::ZERO };
-        Vec::from_iter(all.into_iter().map(|vps| self.disconnect(vps, patience))).into_iter().collect()
+        let timeout = if all.is_empty() || self.probe().is_ok() { FLUSH_TIMEOUT } else { Duration::ZERO };
+        Vec::from_iter(all.into_iter().map(|vps| self.disconnect(vps, timeout))).into_iter().collect()
     }
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.

@@ -13,9 +13,9 @@ use super::sensing::hep;
 use super::supervisor;
 
 /// How long to wait for a previous process that still has a port.
-const BIND_PATIENCE: Duration = Duration::from_secs(10);
+const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for an address: DHCP and spanning trees take up to a minute or two at boot.
-const ADDRESS_PATIENCE: Duration = Duration::from_secs(600);
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(600);
 /// How often to try again.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 
@@ -29,10 +29,10 @@ pub(crate) struct Listeners {
 impl Listeners {
     /// Binds all sockets; an error names the one that failed.
     pub(crate) fn bind(config: &Config) -> anyhow::Result<Self> {
-        await_address("cluster.listen", config.cluster.listen, ADDRESS_PATIENCE)?;
-        await_address("console.listen", config.console.listen, ADDRESS_PATIENCE)?;
-        let tcp = |service, key, address| bind(service, key, address, BIND_PATIENCE, TcpListener::bind);
-        let udp = |address| bind("reports", "sensor.hep", address, BIND_PATIENCE, hep::bind);
+        await_address("cluster.listen", config.cluster.listen, ADDRESS_TIMEOUT)?;
+        await_address("console.listen", config.console.listen, ADDRESS_TIMEOUT)?;
+        let tcp = |service, key, address| bind(service, key, address, BIND_TIMEOUT, TcpListener::bind);
+        let udp = |address| bind("reports", "sensor.hep", address, BIND_TIMEOUT, hep::bind);
         Ok(Self {
             peers: tcp("peers", "cluster.listen", config.cluster.listen)?,
             console: tcp("the console", "console.listen", config.console.listen)?,
@@ -42,7 +42,7 @@ impl Listeners {
 }
 
 /// Waits until the machine has an address, which may come late at boot.
-fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> anyhow::Result<()> {
+fn await_address(key: &'static str, address: SocketAddr, timeout: Duration) -> anyhow::Result<()> {
     if has_address(address) {
         return Ok(());
     }
@@ -52,7 +52,7 @@ fn await_address(key: &'static str, address: SocketAddr, patience: Duration) -> 
     supervisor::status(&format!("waiting for the address {ip} ({key})"));
     while !has_address(address) {
         ensure!(
-            started.elapsed() < patience,
+            started.elapsed() < timeout,
             "{key}: {ip} is not an address of this machine; `ip address` lists them"
         );
         std::thread::park_timeout(BIND_PAUSE);
@@ -66,7 +66,7 @@ fn bind<T>(
     service: &str,
     key: &'static str,
     address: SocketAddr,
-    patience: Duration,
+    timeout: Duration,
     socket: impl Fn(SocketAddr) -> std::io::Result<T>,
 ) -> anyhow::Result<T> {
     let started = Instant::now();
@@ -77,7 +77,7 @@ fn bind<T>(
             Err(error) => error,
         };
         let is_taken = error.kind() == ErrorKind::AddrInUse;
-        if !is_taken || patience <= started.elapsed() {
+        if !is_taken || timeout <= started.elapsed() {
             let advice =
                 if is_taken { ": another process has it; stop that one or change the port" } else { "" };
             return Err(error).with_context(|| format!("listen for {service} on {address} ({key}){advice}"));

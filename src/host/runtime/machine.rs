@@ -28,7 +28,7 @@ const MAX_LISTENERS: usize = 256;
 /// Open files of all programs that are compared with the listeners: a second's work.
 const MAX_OPEN_FILES: usize = 1 << 18;
 /// How long the search for programs may take.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What the start-up configuration says about the machine.
 #[derive(Debug, Clone)]
@@ -113,7 +113,7 @@ impl Survey {
         let ask = || -> anyhow::Result<_> {
             let workers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let mut worker = workers.start(&Job::Survey, sockets, None)?;
-            worker.reports.set_patience(Some(PATIENCE))?;
+            worker.reports.set_timeout(Some(TIMEOUT))?;
             Ok(worker.reports.receive()?)
         };
         if sockets.is_empty() {

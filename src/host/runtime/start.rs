@@ -116,7 +116,7 @@ use crate::shared_files::SharedFiles;
 
 /// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
 /// million blocks take.
-const KERNEL_PATIENCE: Duration = Duration::from_secs(60);
+const KERNEL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running host.
 pub(crate) struct Host {
@@ -383,8 +383,8 @@ impl Startup<'_> {
         self.start_task(UrlSealingTask { host: host(), vault: vault() });
         self.start_task(MailTask::new(Arc::clone(&services.post)));
         self.start_task(WebhookTask::new(Arc::clone(&services.post)));
-        self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_patience));
-        self.start_task(AlertListTask::new(host(), self.config.alert_patience));
+        self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_delay));
+        self.start_task(AlertListTask::new(host(), self.config.alert_delay));
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
         }
@@ -488,7 +488,7 @@ impl Startup<'_> {
         reports: Option<UdpSocket>,
     ) -> anyhow::Result<Arc<sensor::SensorState>> {
         let decided = firewall.decided;
-        if !firewall.status.wait_for(decided, KERNEL_PATIENCE) {
+        if !firewall.status.wait_for(decided, KERNEL_TIMEOUT) {
             tracing::warn!(%decided, "the kernel does not hold all blocks yet; starting the sensors anyway");
         }
         let settings = self.host.views().settings.current().clone();

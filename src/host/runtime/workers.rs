@@ -33,7 +33,7 @@ use self::worker::Hello;
 use crate::runtime::locks::lock;
 
 /// How long a new process may take until it has confined itself.
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts workers, and knows those that run.
 pub(crate) struct Workers {
@@ -125,8 +125,8 @@ impl Drop for Listed {
 }
 
 fn hello(reports: &mut Receiver) -> anyhow::Result<ProcessView> {
-    reports.set_patience(Some(START_PATIENCE))?;
+    reports.set_timeout(Some(START_TIMEOUT))?;
     let hello: Hello = reports.receive().context("wait for the new process")?;
-    reports.set_patience(None)?;
+    reports.set_timeout(None)?;
     hello.map_err(|why| anyhow!(why))
 }

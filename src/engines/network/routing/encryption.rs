@@ -19,7 +19,7 @@ use crate::{program, records};
 /// The age at which the newer key gets a successor.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// How long a lane may be without an answer, as while its peers are set, until a tunnel leaves it.
-const KEY_SLOT_PATIENCE: Duration = Duration::from_secs(10);
+const KEY_SLOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a kernel without WireGuard is asked again.
 const KERNEL_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -147,7 +147,7 @@ impl Encryptor {
             if is_asked && states.iter().any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing) {
                 let since = unanswered_before.get(&peer.host).copied().unwrap_or_else(Instant::now);
                 self.unanswered_since.insert(peer.host, since);
-                has_failed = KEY_SLOT_PATIENCE <= since.elapsed();
+                has_failed = KEY_SLOT_TIMEOUT <= since.elapsed();
             }
             let chosen = choose_key_slot(present, has_failed, &states, peer.key_slot.is_some());
             key_slots.extend(chosen.map(|key_slot| (peer.host, key_slot)));

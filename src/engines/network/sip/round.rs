@@ -120,8 +120,8 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
         }
         let mut sockets: Vec<_> = open.iter().flat_map(Inquiry::awaited).collect();
         let is_due = has_more || open.iter().any(|inquiry| inquiry.awaited().next().is_none());
-        let patience = Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
-        let _interrupted = poll(&mut sockets, Some(&patience));
+        let timeout = Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
+        let _interrupted = poll(&mut sockets, Some(&timeout));
         let mut events =
             Vec::from_iter(sockets.iter().map(|socket| !socket.revents().is_empty())).into_iter();
         open.retain_mut(|inquiry| {

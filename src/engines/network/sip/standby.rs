@@ -14,7 +14,7 @@ use rustix::net::{self, SendFlags};
 use super::{RESPONSE_START, options_request};
 
 /// A question that is not repeated within this time is given up.
-const PATIENCE: Duration = Duration::from_secs(4);
+const TIMEOUT: Duration = Duration::from_secs(4);
 
 struct Question {
     socket: UdpSocket,
@@ -47,7 +47,7 @@ impl Questions {
     pub(crate) fn take_answered(&mut self, now: Duration) -> Vec<VpsId> {
         let answered = self.0.extract_if(.., |_, question| question.is_answered());
         let answered = answered.map(|(vps, _)| vps).collect();
-        self.0.retain(|_, question| now < question.sent_at + PATIENCE);
+        self.0.retain(|_, question| now < question.sent_at + TIMEOUT);
         answered
     }
 }

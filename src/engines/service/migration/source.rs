@@ -33,16 +33,16 @@ impl Service {
         let pair = || UnixStream::pair().failed_to("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
         let sent = with_link(session, |link, pumps| {
-            let (check, patiently) = (|| link.check(), || Ok(()));
+            let (check, never_cancel) = (|| link.check(), || Ok(()));
             pumps.start(disk, memory)?;
             link.send(&Message::Hardware(Box::new(hardware)))?;
             send_files(link, &volume)?;
-            link.expect(&Message::Ready, &patiently)?;
+            link.expect(&Message::Ready, &never_cancel)?;
             let mut its_disk = Some(its_disk);
             if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&place)) {
                 side.mirror_disk(socket, disk_bytes, &check)?;
             }
-            link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &patiently))?;
+            link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
             let paused = side.send_memory(its_memory, &check)?;
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
             self.fences.admit(fence)?;

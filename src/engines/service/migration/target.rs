@@ -77,8 +77,8 @@ impl Service {
         pumps: &Pumps<'_, '_>,
         (fence, definition): (Fence, &RunConfig),
     ) -> Result<(), Problem> {
-        let (place, context, patiently) = (self.places.of(fence.vps), CallContext::default(), || Ok(()));
-        let Message::Hardware(machine) = link.receive(&patiently)? else { return Err(out_of_turn()) };
+        let (place, context, never_cancel) = (self.places.of(fence.vps), CallContext::default(), || Ok(()));
+        let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(out_of_turn()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
             receive_files(link, folder, machine.data_bytes)?;

@@ -170,23 +170,23 @@ impl Device<'_> {
     }
 
     /// Unmounts and unmaps. What Ceph has not taken within `patience` is given up.
-    pub(super) fn close(&self, patience: Duration) -> Result<(), Problem> {
+    pub(super) fn close(&self, timeout: Duration) -> Result<(), Problem> {
         std::thread::scope(|scope| {
             let unmounting = scope.spawn(|| {
                 let _fails_after_a_fence = self.flush();
                 // Removing the folder also unmounts it in the namespaces of running containers.
                 unmount(&self.mount_point()).and_then(|()| files::remove_empty(&self.mount_point()))
             });
-            let is_clean = wait_for(patience, || unmounting.is_finished());
-            self.unmap(if is_clean { QUIT_TIMEOUT.min(patience) } else { Duration::ZERO })?;
+            let is_clean = wait_for(timeout, || unmounting.is_finished());
+            self.unmap(if is_clean { QUIT_TIMEOUT.min(timeout) } else { Duration::ZERO })?;
             unmounting.join().unwrap_or(Ok(()))
         })
     }
 
-    fn unmap(&self, patience: Duration) -> Result<(), Problem> {
+    fn unmap(&self, timeout: Duration) -> Result<(), Problem> {
         if let Some(daemon) = self.daemon() {
             daemon.signal(rustix::process::Signal::TERM.as_raw());
-            wait_for(patience, || daemon.has_ended());
+            wait_for(timeout, || daemon.has_ended());
             daemon.kill();
             wait_for(QUIT_TIMEOUT, || daemon.has_ended());
         }

@@ -86,8 +86,8 @@ async fn through_proxy(
 
 /// One attempt with a fault. Both services run afterwards.
 async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, (fault, place): (Fault, usize)) {
-    let patience = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
-    let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(patience));
+    let timeout = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
+    let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(timeout));
     let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
     let strike = async |bytes: &mut [u8]| {
         match fault {

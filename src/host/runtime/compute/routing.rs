@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The same while a hook has yet to succeed.
 const POLL_INTERVAL_FOR_HOOKS: Duration = Duration::from_millis(500);
 /// How long a host that answers may be silent in the tunnel, as while it sets that up.
-const TUNNEL_PATIENCE: Duration = Duration::from_secs(15);
+const TUNNEL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct RoutingTask {
     engines: Arc<EngineHost>,
@@ -108,7 +108,7 @@ impl RoutingTask {
         let lasting = self
             .silent_since
             .iter()
-            .filter(|(peer, since)| **since + TUNNEL_PATIENCE <= now || is_known(**peer));
+            .filter(|(peer, since)| **since + TUNNEL_TIMEOUT <= now || is_known(**peer));
         lasting.map(|(peer, _)| *peer).collect()
     }
 }

@@ -88,7 +88,7 @@ pub(crate) struct ProvisionalAtSystem {
 }
 
 /// How long a test waits for the thread, which may be converging full sets.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a test cannot drop anything.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -236,7 +236,7 @@ impl FirewallHandle {
         let (reply, answer) = sync_channel(1);
         // Not counted as dropped: the plan knows nothing of tests.
         self.sender.try_send(order(reply)).map_err(|_| NotTaken::Silent)?;
-        answer.recv_timeout(PATIENCE).unwrap_or(Err(NotTaken::Silent))
+        answer.recv_timeout(TIMEOUT).unwrap_or(Err(NotTaken::Silent))
     }
 
     /// Has the table checked. If the queue is full, the whole plan is compared instead.
@@ -267,11 +267,11 @@ mod tests {
         let (orders, waiting) = FirewallHandle::channel();
         let asking = std::thread::scope(|scope| {
             let asking = scope.spawn(|| (orders.probe(SOURCE, Duration::MAX), orders.end_probe(SOURCE)));
-            let FirewallCommand::Probe { source: SOURCE, reply, .. } = waiting.next(PATIENCE).unwrap() else {
+            let FirewallCommand::Probe { source: SOURCE, reply, .. } = waiting.next(TIMEOUT).unwrap() else {
                 panic!("another command");
             };
             reply.send(Ok(())).unwrap();
-            let FirewallCommand::EndProbe { source: SOURCE, reply } = waiting.next(PATIENCE).unwrap() else {
+            let FirewallCommand::EndProbe { source: SOURCE, reply } = waiting.next(TIMEOUT).unwrap() else {
                 panic!("another command");
             };
             reply.send(Err(NotTaken::SwitchedOff)).unwrap();

@@ -29,7 +29,7 @@ use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
 /// How long an order may take: `nft` gets a minute, and up to four tries.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A method of [`Firewall`] with its arguments.
 #[derive(Serialize, Deserialize)]
@@ -95,7 +95,7 @@ impl FirewallProcess {
                 thread.noticed();
             }
         })?;
-        worker.reports.set_patience(Some(PATIENCE))?;
+        worker.reports.set_timeout(Some(TIMEOUT))?;
         let opened: Result<_, String> = worker.reports.receive().context("ask the firewall's process")?;
         Ok(Self { worker, mode: opened.map_err(|why| anyhow!(why))?, feeds: None })
     }

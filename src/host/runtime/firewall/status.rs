@@ -52,11 +52,11 @@ impl FirewallStatus {
 
     /// Waits until the kernel holds the plan up to an entry. Returns false if the firewall fails or
     /// takes longer than `patience`. A firewall that is switched off returns at once.
-    pub(crate) fn wait_for(&self, decided: LogIndex, patience: Duration) -> bool {
+    pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
         let is_open =
             |report: &mut Report| report.state != FirewallMode::Failing && self.enforced() < decided;
-        let waited = self.updated.wait_timeout_while(report, patience, is_open);
+        let waited = self.updated.wait_timeout_while(report, timeout, is_open);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
         decided <= self.enforced()
     }

@@ -15,14 +15,14 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct AlertListTask {
     host: Arc<HostHandle>,
-    patience: Duration,
+    delay: Duration,
     /// With the term in which it was made, since what was seen before says nothing of the gap.
     tracker: (log_format::ids::Term, Tracker),
 }
 
 impl AlertListTask {
-    pub(crate) fn new(host: Arc<HostHandle>, patience: Duration) -> Self {
-        Self { host, patience, tracker: (Default::default(), Tracker::new(None, patience)) }
+    pub(crate) fn new(host: Arc<HostHandle>, delay: Duration) -> Self {
+        Self { host, delay, tracker: (Default::default(), Tracker::new(None, delay)) }
     }
 }
 
@@ -33,7 +33,7 @@ impl BackgroundTask for AlertListTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let (cluster, now) = (self.host.cluster(), self.host.clocks.now().wall);
         if self.tracker.0 != cluster.term {
-            self.tracker = (cluster.term, Tracker::new(None, self.patience));
+            self.tracker = (cluster.term, Tracker::new(None, self.delay));
         }
         let changes = {
             let views = self.host.views();

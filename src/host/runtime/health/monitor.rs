@@ -165,7 +165,7 @@ impl ServiceMonitor {
     pub(crate) fn new(config: &Config, shared: Arc<HealthReports>, sensors: Arc<SensorState>) -> Self {
         shared.use_sensors(Arc::clone(&sensors));
         Self {
-            tracker: Tracker::new(Some(shared.host.identity.host), config.alert_patience),
+            tracker: Tracker::new(Some(shared.host.identity.host), config.alert_delay),
             shared,
             sensors,
             engines: Client::at(config.engines.clone()),

@@ -62,12 +62,12 @@ impl BackgroundTask for DirectAlertTask {
 }
 
 impl DirectAlertTask {
-    pub(crate) fn new(notifier: Arc<Notifier>, patience: Duration) -> Self {
+    pub(crate) fn new(notifier: Arc<Notifier>, delay: Duration) -> Self {
         let saved = load(&DataDirectory::open(&notifier.host.data)).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read {OUTBOX_FILE}; an alert may be sent again");
             DirectOutbox::default()
         });
-        Self { notifier, alerts: DirectAlerts::new(saved.clone(), patience), saved, error: None }
+        Self { notifier, alerts: DirectAlerts::new(saved.clone(), delay), saved, error: None }
     }
 
     async fn send(&self, messages: &[DirectMessage]) -> Result<(), Undelivered> {

@@ -25,7 +25,7 @@ use super::store::{KeyStore, Stage};
 use crate::runtime::handle::HostHandle;
 
 /// How long a caller waits for other hosts, the wait for a turn included.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Callers that talk to other hosts at once: a host serves few bulk connections.
 const MAX_TURNS: usize = 2;
 /// Attempts to hand a new key to a host, which may be busy.
@@ -107,7 +107,7 @@ impl Vault {
         };
         let mut keys: BTreeMap<_, _> = self.on_disk(read).await?;
         wanted.retain(|id| !keys.contains_key(id));
-        keys.extend(timeout(PATIENCE, self.fetch(&wanted)).await.unwrap_or_default());
+        keys.extend(timeout(TIMEOUT, self.fetch(&wanted)).await.unwrap_or_default());
         Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
     }
 
@@ -175,7 +175,7 @@ impl Vault {
         let done = async {
             ensure!(self.host.overview().is_some(), "this host has just started; try again");
             ensure!(self.is_key_holder(), NOT_HERE);
-            timeout(PATIENCE, work).await.ok().context("the other hosts did not answer in time; try again")?
+            timeout(TIMEOUT, work).await.ok().context("the other hosts did not answer in time; try again")?
         };
         done.await.map_err(|error| SecretError(format!("{error:#}")))
     }
@@ -186,7 +186,7 @@ impl Vault {
         let _turn = self.turns.acquire().await?;
         let mut answers = FuturesUnordered::new();
         for host in self.other_key_holders() {
-            answers.push(tokio::spawn(timeout(PATIENCE, self.clone().hand_over(host, id, key))));
+            answers.push(tokio::spawn(timeout(TIMEOUT, self.clone().hand_over(host, id, key))));
         }
         let (voters, mut have) = (self.voters(), BTreeSet::from([self.host.identity.host]));
         let mut reasons = String::new();

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 /// Requests for each system and round: one may be lost.
 const SENDS: u32 = 3;
 /// How long to wait for answers after each.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a test's sockets stay open; its three rounds take a few seconds.
 const KEPT_FOR: Duration = Duration::from_secs(30);
 /// Requests at once for each host: the largest test.
@@ -159,7 +159,7 @@ impl Sockets {
                     let _ = socket.send_to(request.as_bytes(), system).await; // No answer is a result, too.
                 }
             }
-            let until = Instant::now() + PATIENCE;
+            let until = Instant::now() + TIMEOUT;
             while !open.is_empty() {
                 let Some(number) = self.answer(round, until).await else { break };
                 if open.remove(&number).is_some() {

@@ -97,7 +97,7 @@ impl CoverageHints {
 
     /// The warning about TLS ports of systems that report to none of these hosts, and its remedy.
     pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<(String, String)> {
-        let patience = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
+        let delay = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
         let port =
             |(coverage_hint, held)| if let Coverage::Encrypted(port) = coverage_hint { Some((port, held)) } else { None };
         let ports: Vec<(SocketAddr, Held)> = self.recent(now).filter_map(port).collect();
@@ -113,7 +113,7 @@ impl CoverageHints {
                 || (has_alias && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
         };
         let unseen =
-            ports.iter().filter(|(port, held)| patience <= now.since(held.first) && !is_reported(port.ip()));
+            ports.iter().filter(|(port, held)| delay <= now.since(held.first) && !is_reported(port.ip()));
         let unseen = named(unseen.map(|(port, _)| port.to_string()).collect())?;
         let advice = match reports.first() {
             None => "Set sensor.hep in palisade.toml, and let the system report there over HEP".to_owned(),

@@ -43,7 +43,7 @@ const WANTED: usize = 4;
 /// [`LONGEST_PAUSE`].
 const WANTED_FOR: Duration = Duration::from_secs(3 * LONGEST_PAUSE.as_secs());
 /// How long a request waits: most logs are folded within that time.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest pause that a client is told to wait.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
@@ -118,7 +118,7 @@ impl HistoryCache {
                 }
             }
         };
-        match tokio::time::timeout(PATIENCE, found).await {
+        match tokio::time::timeout(TIMEOUT, found).await {
             Ok(found) => found,
             Err(_) => Err(self.cache().progress.map_or(PastError::Busy, Progress::answer)),
         }

@@ -67,9 +67,9 @@ pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolOrde
 }
 
 fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {
-    let mut patience = IDLE;
+    let mut timeout = IDLE;
     loop {
-        patience = match orders.recv_timeout(patience) {
+        timeout = match orders.recv_timeout(timeout) {
             Ok(first) => {
                 let group = std::iter::once(first).chain(orders.try_iter().take(GROUP));
                 if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled)) {

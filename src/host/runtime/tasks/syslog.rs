@@ -114,10 +114,10 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     tcp.set_nodelay(true)?;
     let began = Instant::now();
     let mut stream = connector.connect(config.server.clone(), tcp).await.context("set up TLS 1.3")?;
-    let (patience, mut ignored) = (began.elapsed() + REFUSES_WITHIN, io::sink());
+    let (duration, mut ignored) = (began.elapsed() + REFUSES_WITHIN, io::sink());
     stream.write_all(batch.as_bytes()).await?;
     stream.flush().await?;
-    if let Ok(ended) = timeout(patience, io::copy(&mut stream, &mut ignored)).await {
+    if let Ok(ended) = timeout(duration, io::copy(&mut stream, &mut ignored)).await {
         let why = ended.err().filter(|error| error.kind() != ErrorKind::UnexpectedEof);
         let why = why.map(|error| format!(" ({error})")).unwrap_or_default();
         bail!("the server closed the connection{why}; does it ask for syslog.certificate?");

@@ -79,8 +79,8 @@ impl Receiver {
     }
 
     /// Sets how long [`Self::receive`] waits; `None`: for ever.
-    pub(crate) fn set_patience(&self, patience: Option<Duration>) -> io::Result<()> {
-        self.socket.get_ref().set_read_timeout(patience)
+    pub(crate) fn set_timeout(&self, timeout: Option<Duration>) -> io::Result<()> {
+        self.socket.get_ref().set_read_timeout(timeout)
     }
 
     /// Closes the socket for both directions, so that a sender which waits gives up.

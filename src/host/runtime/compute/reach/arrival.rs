@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// How long a server that is not booting may stay out of reach. It gets a lost route back sooner.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What one round of questions has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) enum Reach {
 pub(super) struct Arrival {
     answered_unknown_sources: bool,
     boot_limit: Duration,
-    patience: Duration,
+    timeout: Duration,
     /// The present finding, and how long the wait had lasted when it began.
     finding: Option<(Reach, Duration)>,
 }
@@ -31,8 +31,8 @@ pub(super) struct Arrival {
 impl Arrival {
     /// A provider's hook may take minutes until the gateway knows the address.
     pub(super) fn new(answered_unknown_sources: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
-        let patience = if is_moved_by_hook { boot_limit } else { PATIENCE };
-        Self { answered_unknown_sources, boot_limit, patience, finding: None }
+        let timeout = if is_moved_by_hook { boot_limit } else { TIMEOUT };
+        Self { answered_unknown_sources, boot_limit, timeout, finding: None }
     }
 
     /// Returns the verdict once there is one. `has_served`: it has answered a phone on this host.
@@ -44,7 +44,7 @@ impl Arrival {
     ) -> Option<Result<(), String>> {
         let since = self.finding.filter(|(last, _)| *last == reach).map_or(waited, |(_, since)| since);
         self.finding = Some((reach, since));
-        let has_lasted = since + self.patience <= waited || self.boot_limit + self.patience <= waited;
+        let has_lasted = since + self.timeout <= waited || self.boot_limit + self.timeout <= waited;
         let (missing, is_over) = match reach {
             Reach::Outside => return Some(Ok(())),
             Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),

@@ -135,7 +135,7 @@ impl Knowledge {
         self.look(compute, this, now);
         let is_complete = |id: &VpsId, kept: &mut Kept| {
             kept.arrived_at
-                .is_some_and(|at| Some(at) <= kept.asked_at || at + patience(compute, this, *id) <= now)
+                .is_some_and(|at| Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now)
         };
         self.kept.extract_if(.., is_complete).map(|(id, kept)| (id, kept.bytes)).collect()
     }
@@ -197,7 +197,7 @@ impl Knowledge {
 }
 
 /// How long a server that has come waits for the last answer.
-fn patience(compute: &Compute, this: HostId, id: VpsId) -> Duration {
+fn timeout(compute: &Compute, this: HostId, id: VpsId) -> Duration {
     let arrival = compute.last_move_of(id);
     let Some(vps) = compute.vps(id) else { return Duration::ZERO };
     match source(compute, this, vps) {
