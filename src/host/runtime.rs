@@ -86,9 +86,9 @@ const CHECK_EVERY: Duration = Duration::from_millis(200);
 /// How often it returns free memory to the system.
 const FREE_EVERY: Duration = Duration::from_secs(5);
 /// How often a host that stops checks whether another leads.
-const HAND_OVER_LOOK: Duration = Duration::from_millis(50);
+const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How many times at most: one second, less than an election.
-const HAND_OVER_LOOKS: u32 = 20;
+const HAND_OVER_POLLS: u32 = 20;
 /// How long the API may take to end its answers when the process stops.
 const DRAIN: Duration = Duration::from_secs(3);
 
@@ -167,7 +167,7 @@ fn do_job(arguments: &[String]) -> anyhow::Result<()> {
             Job::Bridge(_) => sensing::process::watch_bridge(),
             Job::Playback => sensing::process::play_back(),
             Job::Reports => sensing::process::listen(),
-            Job::Selftest(device) => selftest::watch::look(&device),
+            Job::Selftest(device) => selftest::watch::report_requests(&device),
             Job::Firewall(table) => firewall::process::serve(&table),
             Job::Flows => firewall::conntrack::serve(),
             Job::Survey => machine::survey(),
@@ -225,9 +225,9 @@ impl Host {
     async fn hand_over(&self) {
         let Some(to) = self.successor() else { return };
         let _ = self.handle.inbox.offer(Input::Transfer { to }); // Otherwise the others elect a leader, which takes longer.
-        let mut look = tokio::time::interval(HAND_OVER_LOOK);
-        for _ in 0..HAND_OVER_LOOKS {
-            look.tick().await;
+        let mut poll = tokio::time::interval(HAND_OVER_POLL_INTERVAL);
+        for _ in 0..HAND_OVER_POLLS {
+            poll.tick().await;
             if self.successor().is_none() {
                 return;
             }

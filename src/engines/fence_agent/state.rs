@@ -18,7 +18,7 @@ use crate::network::sip::standby::Questions;
 use crate::process::since_boot;
 
 /// How often the kernel's state of all fenced servers is read.
-const LOOK_INTERVAL: Duration = Duration::from_millis(400);
+const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 pub(super) struct State {
     frames: Arc<OwnedFd>,
@@ -32,7 +32,7 @@ pub(super) struct State {
     servers: BTreeMap<VpsId, u32>,
     held: Vec<LocalServer>,
     questions: Questions,
-    next_look: Duration,
+    next_poll: Duration,
     next_tick: Duration,
 }
 
@@ -52,7 +52,7 @@ impl State {
             servers: BTreeMap::new(),
             held: Vec::new(),
             questions: Questions::default(),
-            next_look: now,
+            next_poll: now,
             next_tick: now,
         }
     }
@@ -157,9 +157,9 @@ impl State {
 
     /// Reads the frames of these ports, does what is due, and returns when to call it again.
     pub(super) fn step(&mut self, ready: impl Iterator<Item = u64>, now: Duration) -> Duration {
-        if self.next_look <= now {
-            self.next_look = now + LOOK_INTERVAL;
-            self.look();
+        if self.next_poll <= now {
+            self.next_poll = now + POLL_INTERVAL;
+            self.poll();
             self.questions.take_answered(now).into_iter().for_each(|vps| self.agent.hear_sip(vps, now));
         }
         let mut acts = Vec::new();
@@ -173,7 +173,7 @@ impl State {
         self.next_tick
     }
 
-    fn look(&mut self) {
+    fn poll(&mut self) {
         let names = BTreeMap::from_iter(
             self.orders.networks.iter().map(|own| (network_number(&own.name), &own.name)),
         );

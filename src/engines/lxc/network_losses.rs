@@ -16,9 +16,9 @@ use crate::engine::{Guest, InstanceDir};
 const MAX_TABLE_BYTES: u64 = 256 << 10;
 /// A loss is mended at the second look that finds it. At the first, a script of the guest may be
 /// about to do that itself, and would fail.
-const FIRST_ATTEMPT_AT_LOOK: u32 = 2;
+const FIRST_ATTEMPT_AT_POLL: u32 = 2;
 /// The looks between two attempts at the same loss: a minute.
-const LOOKS_BETWEEN_ATTEMPTS: u32 = 20;
+const POLLS_BETWEEN_ATTEMPTS: u32 = 20;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Losses {
@@ -77,24 +77,24 @@ impl Losses {
 pub(crate) struct Mender {
     losses: Losses,
     /// The looks in a row that have found them.
-    looks: u32,
+    polls: u32,
 }
 
 impl Mender {
-    pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(3);
+    pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
     /// Takes what a look has found. Returns whether to put that back now.
     pub(crate) fn is_due(&mut self, losses: Losses) -> bool {
         if losses != self.losses || losses == Losses::default() {
-            *self = Self { losses, looks: 0 };
+            *self = Self { losses, polls: 0 };
         }
-        self.looks = self.looks.saturating_add(1);
-        self.looks % LOOKS_BETWEEN_ATTEMPTS == FIRST_ATTEMPT_AT_LOOK
+        self.polls = self.polls.saturating_add(1);
+        self.polls % POLLS_BETWEEN_ATTEMPTS == FIRST_ATTEMPT_AT_POLL
     }
 
     /// Whether the losses have outlasted an attempt.
     pub(crate) const fn has_tried(&self) -> bool {
-        FIRST_ATTEMPT_AT_LOOK < self.looks
+        FIRST_ATTEMPT_AT_POLL < self.polls
     }
 }
 
@@ -186,14 +186,14 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_is_mended_at_its_second_look_and_then_once_a_minute() {
+    fn a_loss_is_mended_at_its_second_poll_and_then_once_a_minute() {
         let attempts = |is_lost: fn(u32) -> bool| {
             let mut mender = Mender::default();
-            let found = |look| losses(if is_lost(look) { SUBNET } else { THROUGH_VPN }, "");
-            Vec::from_iter((1..50).filter(|look| mender.is_due(found(*look))))
+            let found = |poll| losses(if is_lost(poll) { SUBNET } else { THROUGH_VPN }, "");
+            Vec::from_iter((1..50).filter(|poll| mender.is_due(found(*poll))))
         };
         assert_eq!(attempts(|_| true), [2, 22, 42]);
-        assert!(attempts(|look| look % 2 == 0).is_empty());
+        assert!(attempts(|poll| poll % 2 == 0).is_empty());
         assert!(attempts(|_| false).is_empty());
     }
 

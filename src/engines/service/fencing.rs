@@ -21,7 +21,7 @@ use crate::records::{self, held};
 /// The file in the service's folder with the boot's id and the last orders.
 const FILE: &str = "fence-orders.json";
 /// How often the service looks after the agent while the host sends no orders.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After so long without orders, the service repeats the last ones.
 const REPEAT_AFTER: Duration = Duration::from_secs(3);
 /// How long a new agent may take to answer.
@@ -98,7 +98,7 @@ impl Service {
     /// Servers need the agent most while their host is down, so the service restarts it by itself.
     pub(super) fn keep_fence_agent(self: &Arc<Self>) {
         loop {
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
             let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
             // Only a host that follows the log knows whether a takeover is still at work.
             orders.watched.retain(|own| own.mode == WatchMode::Replace);

@@ -20,7 +20,7 @@ use crate::network::netlink::{self, Link};
 use crate::records::held;
 use crate::{console, lxc};
 
-const MEASURE_INTERVAL: Duration = Mender::LOOK_INTERVAL;
+const MEASURE_INTERVAL: Duration = Mender::POLL_INTERVAL;
 
 /// The last measurements of each running server.
 #[derive(Default)]

@@ -94,7 +94,7 @@ impl Service {
         let boot_limit = engine(definition.engine).boot_limit();
         let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut mender = Mender::default();
-        let mut next_look = Duration::ZERO;
+        let mut next_poll = Duration::ZERO;
         let mut best = HealthCheckResult::Silent;
         let mut alive_at = None;
         loop {
@@ -119,9 +119,9 @@ impl Service {
             }
             // In service the copy would get its address and route back, too.
             if let Some(init) =
-                process.filter(|_| definition.engine == EngineKind::Lxc && next_look <= waited)
+                process.filter(|_| definition.engine == EngineKind::Lxc && next_poll <= waited)
             {
-                next_look = waited + Mender::LOOK_INTERVAL;
+                next_poll = waited + Mender::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
                 let names = CardNames::read(&place.folder);
                 if mender.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
@@ -154,8 +154,8 @@ struct BootDeadline {
     /// The guest's processor time at the end of the last step.
     used: Duration,
     /// The looks at the guest in this step, and those that found it running or waiting for its turn.
-    looks: u32,
-    active_looks: u32,
+    polls: u32,
+    active_polls: u32,
 }
 
 impl BootDeadline {
@@ -164,8 +164,8 @@ impl BootDeadline {
     }
 
     fn note(&mut self, is_active: bool) {
-        self.looks += 1;
-        self.active_looks += u32::from(is_active);
+        self.polls += 1;
+        self.active_polls += u32::from(is_active);
     }
 
     /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting. Fails
@@ -180,14 +180,14 @@ impl BootDeadline {
         }
         let used = used();
         let gained = used.map(|used| used.saturating_sub(self.used));
-        let has_work = self.looks <= 2 * self.active_looks;
+        let has_work = self.polls <= 2 * self.active_polls;
         let is_idle = !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
         let is_starved = has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
         self.used = used.unwrap_or(self.used);
-        self.looks = 0;
-        self.active_looks = 0;
+        self.polls = 0;
+        self.active_polls = 0;
         if MAX_STARVED_STEPS <= self.starved_steps {
             let seconds = waited.as_secs();
             return Err(failed(format!(
@@ -224,7 +224,7 @@ mod tests {
     /// the milliseconds that it has used.
     fn seconds_waited(boot_limit: u64, guest: impl Fn(u64) -> (bool, u64)) -> Result<u64, u64> {
         let mut deadline = BootDeadline::new(Duration::from_secs(boot_limit));
-        let look = |second| {
+        let poll = |second| {
             let (is_active, used) = guest(second);
             deadline.note(is_active);
             match deadline.is_over(Duration::from_secs(second), || Some(Duration::from_millis(used))) {
@@ -232,6 +232,6 @@ mod tests {
                 Err(_) => Some(Err(second)),
             }
         };
-        (0..10_000).find_map(look).unwrap()
+        (0..10_000).find_map(poll).unwrap()
     }
 }

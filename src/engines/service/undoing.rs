@@ -14,7 +14,7 @@ use super::{Service, hooks, spawn_background};
 use crate::qemu::agent;
 use crate::records::held;
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A shorter freeze is part of an ordinary snapshot.
 const USUAL_FREEZE: Duration = Duration::from_secs(10);
 /// The pause between two attempts is a tenth of the trouble's age, and at most this.
@@ -63,7 +63,7 @@ impl Service {
                 }
             }
             drop(known);
-            thread::sleep(LOOK_INTERVAL);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 

@@ -247,9 +247,9 @@ impl Reads for ApiBackend {
         let (machine, sip_ports) = (self.machine.clone(), self.views().settings.current().sip_ports.clone());
         let survey = Arc::clone(&self.survey);
         async move {
-            let look = move || machine.look(&sip_ports, |sockets| survey.programs(&sockets));
-            let looked = tokio::task::spawn_blocking(look).await;
-            looked.unwrap_or_default()
+            let inspect = move || machine.inspect(&sip_ports, |sockets| survey.programs(&sockets));
+            let inspected = tokio::task::spawn_blocking(inspect).await;
+            inspected.unwrap_or_default()
         }
         .boxed()
     }

@@ -52,7 +52,7 @@ impl Machine {
 
     /// Asks the kernel; `sip_ports` are those of the cluster. `programs` names the programs that
     /// have sockets open, which may take a second.
-    pub(crate) fn look(
+    pub(crate) fn inspect(
         &self,
         sip_ports: &[PortRange],
         programs: impl FnOnce(BTreeSet<u64>) -> BTreeMap<u64, String>,
@@ -181,7 +181,7 @@ mod tests {
         let ports = [udp.local_addr().unwrap().port(), tcp.local_addr().unwrap().port()];
         let sip_ports = ports.map(|port| PortRange { first: port, last: port });
         let machine = Machine { watched: vec!["any".to_owned()], ports: Vec::new() };
-        let MachineView { devices, listeners } = machine.look(&sip_ports, programs);
+        let MachineView { devices, listeners } = machine.inspect(&sip_ports, programs);
         assert!(devices.iter().all(|device| device.is_watched && device.name != "lo"), "{devices:?}");
         for (port, protocol) in ports.into_iter().zip([ListenerProtocol::Udp, ListenerProtocol::Tcp]) {
             let own = listeners.iter().find(|row| (row.port, row.protocol) == (port, protocol));

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::handle::HostHandle;
 
 /// How often a task for the leader checks whether this host leads.
-const LEADER_LOOK: Duration = Duration::from_secs(1);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits of a second or more end at multiples of this, so that an idle host wakes once for many
 /// tasks. To wake costs more than most of them do.
 const GRID: Duration = Duration::from_millis(100);
@@ -117,7 +117,7 @@ pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
         applied.mark_unchanged();
         let next = if T::RUNS_ON == RunsOn::LeaderOnly && !host.is_leader() {
             note(&|view| view.activity = TaskActivity::StandsBy);
-            Next::After(LEADER_LOOK)
+            Next::After(LEADER_POLL_INTERVAL)
         } else {
             note(&|view| view.activity = TaskActivity::Runs);
             let TaskOutcome { next, problem, progress } = task.run_once().await;

@@ -57,7 +57,7 @@ const DROPPED_FOR: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
 /// How often to check for it.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// When a host tests itself after its start, and how often it retries while no other host can help.
 const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
 /// How often a host tests itself.
@@ -338,7 +338,7 @@ impl TestActions for LiveActions {
             return told.map(|(number, source)| (number, [source].into())).collect();
         }
         let until = Instant::now() + SEEN_WITHIN;
-        let mut every = tokio::time::interval(LOOK_EVERY);
+        let mut every = tokio::time::interval(POLL_INTERVAL);
         loop {
             let now = every.tick().await;
             let mut seen = self.watch.seen();

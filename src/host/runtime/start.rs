@@ -75,7 +75,7 @@ use super::notify::tasks::{MailTask, WebhookTask};
 use super::peers::authority::KeyFile;
 use super::peers::bulk;
 use super::peers::ca_key::CaKeyTask;
-use super::peers::certificates::{CertificateTask, LOOK_AT_ONCE};
+use super::peers::certificates::{CertificateTask, POLL_INTERVAL_URGENT};
 use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
 use super::peers::paths::PathTracker;
@@ -414,7 +414,7 @@ impl Startup<'_> {
         self.start_task(ScheduleTask {
             engines: engines(),
             asked: (0, Duration::ZERO),
-            looked: (0, Duration::ZERO),
+            last_poll: (0, Duration::ZERO),
         });
     }
 
@@ -465,7 +465,7 @@ impl Startup<'_> {
                 .then(|| server.certificate_setter()),
             ca_key: KeyFile(self.config.cluster.ca_key.clone()),
             trust: self.host.state.trust.subscribe(),
-            next: self.host.clocks.now().monotonic + LOOK_AT_ONCE,
+            next: self.host.clocks.now().monotonic + POLL_INTERVAL_URGENT,
             address: None,
         };
         // The log may name other authorities than the files; browsers and peers must see the right

@@ -102,7 +102,7 @@ impl Service {
     }
 
     pub(super) fn await_import(&self, fence: Fence, context: &CallContext) -> Result<(), Problem> {
-        let (began, mut has_looked) = (Instant::now(), false);
+        let (began, mut has_polled) = (Instant::now(), false);
         loop {
             let state = self.imports.with(fence, |import| {
                 import.awaited_at = Some(Instant::now());
@@ -115,7 +115,7 @@ impl Service {
                     return result.and(Err(failed(format!("the imported volume of {} is gone", fence.vps))));
                 }
                 // An earlier service may have made the volume.
-                None if !std::mem::replace(&mut has_looked, true) && self.has_volume_of(fence)? => {
+                None if !std::mem::replace(&mut has_polled, true) && self.has_volume_of(fence)? => {
                     return Ok(());
                 }
                 None if began.elapsed() >= OPENING_TIMEOUT => {

@@ -157,7 +157,7 @@ impl Pools {
         history
     }
 
-    fn look_at(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
+    fn read_condition(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
         let (condition, known) = (disks.condition()?, self.remember(record, |_| {}));
         // While a disk misses writes, the others' last commit is noted again and again.
         let is_current = known.mirror.as_ref().is_some_and(|own| own.has(condition.disks.len()));
@@ -181,7 +181,7 @@ impl Pools {
                 matches!(self.record_of(name).ok()?.site, PoolSite::Loop(_)) || self.is_shared(name);
             return has_none.then(Default::default);
         };
-        let (condition, history) = self.look_at(&pool).ok()?;
+        let (condition, history) = self.read_condition(&pool).ok()?;
         let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
         let maintenance_work = history.maintenance_work(&condition, SystemTime::now()).filter(|_| pool.is_ours && !is_paused);
         // A file is no disk that could be replaced.
@@ -222,7 +222,7 @@ impl Pools {
         let is_still_due = |(condition, history): (Condition, History)| {
             history.maintenance_work(&condition, SystemTime::now()) == Some(maintenance_work)
         };
-        let must_pause = self.look_at(&pool).map_or(true, is_still_due);
+        let must_pause = self.read_condition(&pool).map_or(true, is_still_due);
         self.remember(&pool.record, |history| {
             history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
             if let Some(problem) = failure.filter(|_| maintenance_work == MaintenanceWork::Scrub) {
@@ -245,7 +245,7 @@ impl Pools {
     ) -> Result<Scrubbed, Problem> {
         let PoolWithDisks { record, disks, .. } = pool;
         let (has_lacked_disk, found) =
-            (self.look_at(pool)?.1.has_lacked_disk, disks.scrub(is_throttled, context)?);
+            (self.read_condition(pool)?.1.has_lacked_disk, disks.scrub(is_throttled, context)?);
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.

@@ -171,9 +171,9 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
     let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
     let spool = home.join(format!("spools/{VPS}-{}", shipment.point));
     let strike = async |_: &mut [u8]| {
-        let mut looks = tokio::time::interval(Duration::from_millis(10));
+        let mut polls = tokio::time::interval(Duration::from_millis(10));
         while spool.metadata().map_or(0, |found| found.len()) < MIB as u64 {
-            looks.tick().await;
+            polls.tick().await;
         }
         false
     };

@@ -42,10 +42,10 @@ impl EngineHost {
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
             return Ok(());
         }
-        let looking = tokio::task::spawn_blocking(|| {
+        let inspection = tokio::task::spawn_blocking(|| {
             networks.into_iter().map(with_bridge_state).collect::<Result<Vec<_>, _>>()
         });
-        let found = looking.await.map_err(|error| error.to_string())??;
+        let found = inspection.await.map_err(|error| error.to_string())??;
         let mut seen = Vec::from_iter(found.iter().map(|(network, state, _)| (network.clone(), *state)));
         {
             let compute = &self.host.views().compute;

@@ -21,7 +21,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::SharedFiles;
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// How long a repository may take to store a state.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3_600);
@@ -134,7 +134,7 @@ impl BackgroundTask for StateBackupTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let due = self.due_datasets();
         match if due.is_empty() { Ok(()) } else { self.back_up(&due).await } {
-            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(LOOK_INTERVAL)),
+            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)),
             Err(error) => TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}")),
         }
     }

@@ -23,7 +23,7 @@ const CAPABILITY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A quick restart of the service is thus not recorded.
 const MAX_FAILED_CAPABILITY_QUERIES: u32 = 5;
 /// How often the outcome of the last renewal of leases is shown.
-const LEASE_LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const LEASE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts the engine service for a host that root runs without the systemd unit, if `storage init`
 /// has created the service's folder and the service is not running. Call this before the process
@@ -110,7 +110,7 @@ impl BackgroundTask for LeaseTask {
             let has_servers = at.compute.servers().any(|vps| vps.place.host == this);
             reconciler.leases.last_outcome().filter(|_| has_servers)?.clone().err()
         });
-        let next = Next::After(LEASE_LOOK_INTERVAL);
+        let next = Next::After(LEASE_POLL_INTERVAL);
         problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
     }
 }
@@ -122,7 +122,7 @@ pub(crate) struct ScheduleTask {
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
     pub(crate) asked: (u64, Duration),
     /// The same for the last look at the jobs.
-    pub(crate) looked: (u64, Duration),
+    pub(crate) last_poll: (u64, Duration),
 }
 
 impl BackgroundTask for ScheduleTask {
@@ -135,12 +135,12 @@ impl BackgroundTask for ScheduleTask {
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
             // Most entries of the log are about attacks, and need no look at the jobs.
-            if compute.revision() == self.looked.0 && now.monotonic < self.looked.1 + second / 2 {
+            if compute.revision() == self.last_poll.0 && now.monotonic < self.last_poll.1 + second / 2 {
                 return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }
             (compute.revision(), compute.may_be_due(now.wall))
         };
-        self.looked = (revision, now.monotonic);
+        self.last_poll = (revision, now.monotonic);
         if !may_be_due {
             return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
         }

@@ -24,7 +24,7 @@ const ATTEMPTS: u32 = 3;
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How often the log is searched for calls that are due.
-const LOOK_INTERVAL: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// How many of those are made at once. After a failover the host has better things to do.
 const MAX_AT_ONCE: usize = 4;
 
@@ -172,7 +172,7 @@ impl BackgroundTask for TestCallTask {
                 }
             }
         }
-        let pause = if calls.is_empty() { LOOK_INTERVAL } else { Duration::ZERO };
+        let pause = if calls.is_empty() { POLL_INTERVAL } else { Duration::ZERO };
         join_all(calls).await;
         TaskOutcome::ok(Next::After(pause))
     }

@@ -19,28 +19,28 @@ pub(crate) struct LocalSwitch {
     data: DataDirectory,
     switch: Option<Switch>,
     /// When the file is read again, by the monotonic clock.
-    pub(crate) next_look: Duration,
+    pub(crate) next_poll: Duration,
 }
 
 impl LocalSwitch {
     pub(crate) fn new(data: &Path) -> Self {
-        Self { data: DataDirectory::open(data), switch: None, next_look: Duration::ZERO }
+        Self { data: DataDirectory::open(data), switch: None, next_poll: Duration::ZERO }
     }
 
     /// Reads the file, if that is due.
-    pub(crate) fn look(&mut self, now: Duration) {
-        if now < self.next_look {
+    pub(crate) fn poll(&mut self, now: Duration) {
+        if now < self.next_poll {
             return;
         }
         match self.data.text(FILE) {
             Ok(text) => {
-                self.next_look = now + LOOK_EVERY;
+                self.next_poll = now + LOOK_EVERY;
                 self.switch = (!text.is_empty()).then(|| Switch::read(&text));
             }
             Err(error) => {
                 let error = format!("{:#}", anyhow::Error::from(error));
                 tracing::error!(error, "cannot read whether panic-open is on; this host goes on as before");
-                self.next_look = now + RETRY_AFTER;
+                self.next_poll = now + RETRY_AFTER;
             }
         }
     }

@@ -177,10 +177,10 @@ pub(crate) fn start(
 
 impl FirewallWorker {
     fn run(mut self) {
-        self.look_at_switch();
+        self.poll_switch();
         self.open();
         loop {
-            self.look_at_switch();
+            self.poll_switch();
             self.follow_devices();
             if let Err(error) = self.counters.read(self.firewall.as_mut(), &self.host) {
                 self.fail(&error);
@@ -193,7 +193,7 @@ impl FirewallWorker {
             let until = if has_more {
                 Duration::ZERO
             } else {
-                self.next_converge.min(self.counters.next).min(self.switch.next_look).min(self.repairs.next())
+                self.next_converge.min(self.counters.next).min(self.switch.next_poll).min(self.repairs.next())
             };
             let wait = until.saturating_sub(self.host.clocks.now().monotonic);
             let first = match self.orders.next(wait) {
@@ -205,8 +205,8 @@ impl FirewallWorker {
                 first.into_iter().chain(self.orders.ready().take(BATCH)).collect();
             // A plan would restore the table that `palisade panic-open` has just removed.
             if batch.iter().any(|order| matches!(order, FirewallCommand::Plan { .. })) {
-                self.switch.next_look = Duration::ZERO;
-                self.look_at_switch();
+                self.switch.next_poll = Duration::ZERO;
+                self.poll_switch();
             }
             if self.carry_out(batch) {
                 self.stop();
@@ -236,9 +236,9 @@ impl FirewallWorker {
     }
 
     /// Follows `palisade panic-open`.
-    fn look_at_switch(&mut self) {
+    fn poll_switch(&mut self) {
         let (before, ordered_at) = (self.may_drop(), self.switch.ordered_at());
-        self.switch.look(self.host.clocks.now().monotonic);
+        self.switch.poll(self.host.clocks.now().monotonic);
         if before == self.may_drop() {
             // Opened and ended between two looks: the command has taken the table out by itself.
             if ordered_at != self.switch.ordered_at() {

@@ -11,7 +11,7 @@ use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct AlertListTask {
     host: Arc<HostHandle>,
@@ -45,7 +45,7 @@ impl BackgroundTask for AlertListTask {
             changes
         };
         record(&self.host, changes).await;
-        TaskOutcome::ok(Next::After(LOOK_INTERVAL))
+        TaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
 

@@ -46,9 +46,9 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two looks, while nothing starts and the servers' state in the log is the same.
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The same while a server's first answer is awaited.
-const LOOK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
+const POLL_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
 /// How long the engine service may take for its vitals, and for the replies of the servers.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a named system counts as answering after it has served.
@@ -110,7 +110,7 @@ struct HealthSample<'a> {
 
 /// What one look has found, and what follows from it.
 #[derive(Default)]
-struct Look {
+struct PollOutcome {
     health: HostHealth,
     facts: OwnFacts,
     findings: Findings,
@@ -128,7 +128,7 @@ pub(crate) struct ServiceMonitor {
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
     /// The revision of the servers' state at the last look, and when the next one is due.
-    looked: (u64, Duration),
+    last_poll: (u64, Duration),
 }
 
 impl BackgroundTask for ServiceMonitor {
@@ -144,19 +144,19 @@ impl BackgroundTask for ServiceMonitor {
             let log_since = BTreeMap::from_iter(own.map(|vps| (vps.id, vps.condition.1)));
             (compute.revision(), compute.host(this).is_some(), log_since)
         };
-        if revision == self.looked.0 && began < self.looked.1 {
-            return TaskOutcome::ok(Next::OnLogOrAfter(self.looked.1 - began));
+        if revision == self.last_poll.0 && began < self.last_poll.1 {
+            return TaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
         }
         self.follow_servers();
         let liveness = if has_engines { self.liveness().await } else { None };
-        let look = self.look(liveness.as_ref(), &log_since);
+        let poll = self.poll(liveness.as_ref(), &log_since);
         let is_starting =
-            look.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
+            poll.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
                 || log_since.keys().any(|id| self.shared.knowledge().awaits(*id));
-        let interval = if is_starting { LOOK_INTERVAL_WHILE_STARTING } else { LOOK_INTERVAL };
-        self.looked = (revision, began + interval);
-        self.sensors.gaps.note_failing_checks(failing_checks(&look.facts.servers));
-        self.act_on(look);
+        let interval = if is_starting { POLL_INTERVAL_WHILE_STARTING } else { POLL_INTERVAL };
+        self.last_poll = (revision, began + interval);
+        self.sensors.gaps.note_failing_checks(failing_checks(&poll.facts.servers));
+        self.act_on(poll);
         TaskOutcome::ok(Next::OnLogOrAfter(interval))
     }
 }
@@ -172,7 +172,7 @@ impl ServiceMonitor {
             servers: BTreeMap::new(),
             asking: None,
             recording: None,
-            looked: (0, Duration::ZERO),
+            last_poll: (0, Duration::ZERO),
         }
     }
 
@@ -195,28 +195,28 @@ impl ServiceMonitor {
         }
     }
 
-    fn look(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<VpsId, Timestamp>) -> Look {
+    fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<VpsId, Timestamp>) -> PollOutcome {
         let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
-        let (cluster, now, mut look) = (host.cluster(), host.clocks.now(), Look::default());
-        look.facts.tasks = TaskView::failing(lock(&host.state.tasks).values());
-        look.facts.pools = liveness.map(|liveness| liveness.pools.clone());
+        let (cluster, now, mut poll) = (host.cluster(), host.clocks.now(), PollOutcome::default());
+        poll.facts.tasks = TaskView::failing(lock(&host.state.tasks).values());
+        poll.facts.pools = liveness.map(|liveness| liveness.pools.clone());
         let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
         let compute = &blocks.views.compute;
-        self.take_replies(&mut look);
+        self.take_replies(&mut poll);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
             let Some(vps) = compute.vps(*id) else { continue };
-            self.look_at_server(blocks, HealthSample { vps, log_since: *log_since, liveness, now }, &mut look);
+            self.poll_server(blocks, HealthSample { vps, log_since: *log_since, liveness, now }, &mut poll);
         }
-        self.look_at_systems(blocks, &mut look);
-        look.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
-        look.reports
+        self.poll_systems(blocks, &mut poll);
+        poll.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
+        poll.reports
             .extend(liveness.into_iter().flat_map(|liveness| pool_news(compute, cluster.this, &liveness.pools)));
-        look.reports.extend(mounts::news(compute, cluster.this));
-        look.facts.foreign_machines = lock(&shared.foreign_machines).clone();
-        look.facts.authority_ends = host.state.certificates.borrow().ends;
-        look.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &look.facts);
-        look
+        poll.reports.extend(mounts::news(compute, cluster.this));
+        poll.facts.foreign_machines = lock(&shared.foreign_machines).clone();
+        poll.facts.authority_ends = host.state.certificates.borrow().ends;
+        poll.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &poll.facts);
+        poll
     }
 
     /// What a telephone system serves, without the failures that a person has dismissed.
@@ -232,17 +232,17 @@ impl ServiceMonitor {
         self.sensors.summary(addresses, blocks.now)
     }
 
-    fn take_replies(&mut self, look: &mut Look) {
+    fn take_replies(&mut self, poll: &mut PollOutcome) {
         let finished = self.asking.take_if(|asking| asking.is_finished());
         for (id, reply) in finished.and_then(|asking| asking.now_or_never()?.ok()).unwrap_or_default() {
             let Some(watched) = self.servers.get_mut(&id) else { continue };
             watched.watch.replied(reply);
             let port = watched.new_port.take().filter(|_| reply.is_alive());
-            look.reports.extend(port.map(|port| Report::SipAnswered(id, port)));
+            poll.reports.extend(port.map(|port| Report::SipAnswered(id, port)));
         }
     }
 
-    fn look_at_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, look: &mut Look) {
+    fn poll_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, poll: &mut PollOutcome) {
         let HealthSample { vps, log_since, liveness, now } = sample;
         let (compute, addresses, about) = (&blocks.views.compute, addresses_of(vps), AlertTarget::server(vps));
         let own = liveness.and_then(|liveness| liveness.servers.iter().find(|own| own.vps == vps.id));
@@ -265,7 +265,7 @@ impl ServiceMonitor {
         let heard_on = watched.hear(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
-            look.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
+            poll.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
         }
         let condition =
             liveness.map(|_| watched.watch.condition(own, check.as_ref().map(|_| vps.boot_limit())));
@@ -288,8 +288,8 @@ impl ServiceMonitor {
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(vps, now.wall);
-        look.reports.extend(restarts.then_some(Report::Silent(vps.id, log_since)));
-        look.facts.servers.push(ServerFacts {
+        poll.reports.extend(restarts.then_some(Report::Silent(vps.id, log_since)));
+        poll.facts.servers.push(ServerFacts {
             id: vps.id,
             condition,
             pause: own.and_then(|own| own.pause),
@@ -302,13 +302,13 @@ impl ServiceMonitor {
         });
         let health =
             ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
-        look.health.servers.insert(vps.id.to_string(), health);
+        poll.health.servers.insert(vps.id.to_string(), health);
         let Some(run) = run.filter(|_| is_in_service && log_since == vps.condition.1) else { return };
-        look.reports.extend(self.follow_service(blocks, sample, run, condition));
+        poll.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(vps, &back, now.wall);
-        look.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
-        look.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
+        poll.reports.extend(recounted.map(|job| Report::PhonesBack(job.id, back.clone())));
+        poll.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
     }
 
     /// Follows whether a running server serves. Returns the report that ends its outage.
@@ -368,7 +368,7 @@ impl ServiceMonitor {
                 .uptime
                 .see(Sign::Down(views.log_time(seen), OutageCause::HostDown), views.log_time(began));
         }
-        let last_look = watched.watch.seen_running_at();
+        let last_poll = watched.watch.seen_running_at();
         if watched.watch.follow_run(run, now.monotonic) {
             (watched.has_restarted, watched.waking) = (true, Waking::default());
             watched.uptime.end_run();
@@ -377,7 +377,7 @@ impl ServiceMonitor {
                 .and_then(|own| own.endings.last())
                 .map(|own| (Duration::from_millis(own.ago_millis), own.cause));
             if let Some((ago, cause)) =
-                ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_look) + LOOK_INTERVAL)
+                ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_poll) + POLL_INTERVAL)
             {
                 let cause =
                     if cause == ExitCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
@@ -401,7 +401,7 @@ impl ServiceMonitor {
             let last = last.filter(|record| {
                 record
                     .until
-                    .is_none_or(|until| log_now.before(run.unwrap_or_default()) <= until.after(LOOK_INTERVAL))
+                    .is_none_or(|until| log_now.before(run.unwrap_or_default()) <= until.after(POLL_INTERVAL))
             });
             self.sensors.system_started(&addresses, began, last.and_then(|record| record.outage.lost_since));
         }
@@ -433,7 +433,7 @@ impl ServiceMonitor {
         Some(Report::PhonesBack(has_count.then(|| compute.task_without_count(vps, now.wall))??.id, count))
     }
 
-    fn look_at_systems(&self, blocks: Blocks<'_>, look: &mut Look) {
+    fn poll_systems(&self, blocks: Blocks<'_>, poll: &mut PollOutcome) {
         let (views, now, serving) = (blocks.views, blocks.now, self.sensors.systems());
         let servers = BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| address));
         for (network, endpoint) in views.endpoints.iter() {
@@ -459,12 +459,12 @@ impl ServiceMonitor {
                 &about,
                 &mut service,
             );
-            look.facts.systems.push(SystemFacts { about, phones });
-            look.health.systems.insert(network, service);
+            poll.facts.systems.push(SystemFacts { about, phones });
+            poll.health.systems.insert(network, service);
         }
     }
 
-    fn act_on(&mut self, Look { health, findings, health_checks, reports, .. }: Look) {
+    fn act_on(&mut self, PollOutcome { health, findings, health_checks, reports, .. }: PollOutcome) {
         let host = Arc::clone(&self.shared.host);
         self.shared.publish(health);
         if !health_checks.is_empty() {

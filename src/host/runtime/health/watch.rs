@@ -289,7 +289,7 @@ mod tests {
     /// The condition at each look, two seconds apart, of a server that answers at these times.
     fn conditions(until: u64, answers: impl Fn(u64) -> bool, serves: bool) -> Vec<(u64, ServerCondition)> {
         let mut watch = Watch::default();
-        let look = |at| {
+        let poll = |at| {
             watch.follow_run(Some(seconds(at)), seconds(at));
             if serves {
                 watch.served(Duration::ZERO, seconds(at));
@@ -299,7 +299,7 @@ mod tests {
             }
             (at, watch.condition(Some(&liveness(at)), Some(BOOT_LIMIT)))
         };
-        let mut changes = Vec::from_iter((0..until).step_by(2).map(look));
+        let mut changes = Vec::from_iter((0..until).step_by(2).map(poll));
         changes.dedup_by_key(|(_, condition)| *condition);
         changes
     }

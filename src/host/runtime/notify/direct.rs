@@ -17,7 +17,7 @@ use super::notifier::Notifier;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The file in the data directory with the open alerts and the waiting messages.
 const OUTBOX_FILE: &str = "direct-alerts.json";
 
@@ -56,7 +56,7 @@ impl BackgroundTask for DirectAlertTask {
         }
         self.save().await;
         self.error.take_if(|_| !self.alerts.outbox().has_waiting());
-        let next = Next::After(LOOK_INTERVAL);
+        let next = Next::After(POLL_INTERVAL);
         self.error.clone().map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
     }
 }

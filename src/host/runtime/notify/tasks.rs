@@ -18,12 +18,12 @@ const MAX_MAILS_QUEUED_PER_CHECK: usize = 100;
 pub(crate) struct MailTask {
     worker: OutboxWorker,
     /// When summaries and tokens are next checked, by the monotonic clock.
-    next_look: Duration,
+    next_poll: Duration,
 }
 
 impl MailTask {
     pub(crate) const fn new(notifier: Arc<Notifier>) -> Self {
-        Self { worker: OutboxWorker::new(notifier, Channel::Mail), next_look: Duration::ZERO }
+        Self { worker: OutboxWorker::new(notifier, Channel::Mail), next_poll: Duration::ZERO }
     }
 }
 
@@ -34,8 +34,8 @@ impl BackgroundTask for MailTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let host = &self.worker.notifier.host;
         let now = host.clocks.now().monotonic;
-        if host.is_leader() && self.next_look <= now && host.views().mail.server.is_some() {
-            self.next_look = now + DUE_MAIL_CHECK_INTERVAL;
+        if host.is_leader() && self.next_poll <= now && host.views().mail.server.is_some() {
+            self.next_poll = now + DUE_MAIL_CHECK_INTERVAL;
             let due = {
                 let views = host.views();
                 let now = host.clocks.system();

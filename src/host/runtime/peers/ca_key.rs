@@ -16,7 +16,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often to check the key: hosts cannot join while the leader lacks it.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct CaKeyTask {
     pub(crate) host: Arc<HostHandle>,
@@ -27,7 +27,7 @@ impl BackgroundTask for CaKeyTask {
     const NAME: &'static str = "ca_key";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let next = Next::After(LOOK_EVERY);
+        let next = Next::After(POLL_INTERVAL);
         let trust = self.host.state.trust.borrow().clone();
         if self.ca_key.is_current(&trust) || self.host.views().hosts.is_witness(self.host.identity.host) {
             return TaskOutcome::ok(next);

@@ -28,12 +28,12 @@ use crate::runtime::state::Certificates;
 /// A certificate older than this is renewed. Two thirds of its life remain for retries.
 const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// How often to check the certificate.
-const LOOK_EVERY: Duration = Duration::from_secs(60 * 60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The same after a failure.
-const LOOK_SOON: Duration = Duration::from_secs(10);
+const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(10);
 /// The same after a start, and while a new authority takes over: there must be a leader, and it
 /// renews first.
-pub(crate) const LOOK_AT_ONCE: Duration = Duration::from_secs(2);
+pub(crate) const POLL_INTERVAL_URGENT: Duration = Duration::from_secs(2);
 /// So long after its start, a host may be missing in the log without a warning.
 const STARTING: Duration = Duration::from_secs(60);
 /// Hosts to ask, one after the other, until one signs.
@@ -67,19 +67,19 @@ impl BackgroundTask for CertificateTask {
             return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         self.trust.mark_unchanged();
-        let looked = match self.follow_the_log() {
-            Ok(()) => self.look().await,
+        let polled = match self.follow_the_log() {
+            Ok(()) => self.poll().await,
             Err(error) => Err(error),
         };
-        let (pause, problem) = match looked {
+        let (pause, problem) = match polled {
             Ok(pause) => (pause, None),
-            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => (LOOK_AT_ONCE, None),
+            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => (POLL_INTERVAL_URGENT, None),
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
                 // The host that can sign may have started a moment later.
                 let is_urgent = now < STARTING && self.is_out_of_date();
-                (if is_urgent { LOOK_AT_ONCE } else { LOOK_SOON }, Some(error))
+                (if is_urgent { POLL_INTERVAL_URGENT } else { POLL_INTERVAL_SHORT }, Some(error))
             }
         };
         self.next = self.host.clocks.now().monotonic + pause;
@@ -121,7 +121,7 @@ impl CertificateTask {
         Ok(())
     }
 
-    async fn look(&self) -> anyhow::Result<Duration> {
+    async fn poll(&self) -> anyhow::Result<Duration> {
         let tls = self.host.certificate.tls()?;
         let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         // One that is not valid yet was signed while the clock was ahead.
@@ -130,10 +130,10 @@ impl CertificateTask {
         let newest = authority::newest(&self.host.state.trust.borrow());
         let is_of_another = newest.is_some() && self.host.state.certificates.borrow().own != newest;
         if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
-            return Ok(LOOK_AT_ONCE);
+            return Ok(POLL_INTERVAL_URGENT);
         }
         if !is_due && !is_of_another {
-            return Ok(LOOK_EVERY);
+            return Ok(POLL_INTERVAL);
         }
         let key = HostKey::generate()?;
         let temporary_signer = TemporarySigner { host: Arc::clone(&self.host), ca_key: self.ca_key.clone() };
@@ -161,10 +161,10 @@ impl CertificateTask {
         self.show(&next)?;
         if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| RENEW_AFTER <= now.since(made)) {
             tracing::info!("using a stopgap until a leader signs");
-            return Ok(LOOK_SOON);
+            return Ok(POLL_INTERVAL_SHORT);
         }
         tracing::info!("certificate renewed");
-        Ok(if is_of_another { LOOK_AT_ONCE } else { LOOK_EVERY })
+        Ok(if is_of_another { POLL_INTERVAL_URGENT } else { POLL_INTERVAL })
     }
 
     /// The address of this host's start-up configuration, once the log has it as the host's own.

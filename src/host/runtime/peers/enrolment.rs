@@ -38,7 +38,7 @@ pub(crate) struct EnrolmentService {
 
 /// How often, and after which pause, a join request looks whether a new leader has fetched the
 /// authority's key from the others. A client waits longer than all of them together.
-const KEY_LOOKS: u32 = 40;
+const KEY_POLLS: u32 = 40;
 const KEY_PAUSE: Duration = Duration::from_millis(250);
 /// Addresses that are remembered: all those of a few hosts that join at once.
 const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
@@ -283,7 +283,7 @@ impl EnrolmentService {
         if self.host.views().hosts.is_witness(self.host.identity.host) {
             return Err(self.refer_to_next_leader().await);
         }
-        for _ in 0..KEY_LOOKS {
+        for _ in 0..KEY_POLLS {
             if self.ca_key.hash().is_some() {
                 break;
             }
@@ -295,7 +295,7 @@ impl EnrolmentService {
 
     /// A witness has no key, and hands the leadership on within moments.
     async fn refer_to_next_leader(&self) -> Declined {
-        for _ in 0..KEY_LOOKS {
+        for _ in 0..KEY_POLLS {
             if let Err(elsewhere @ Certified::Elsewhere { .. }) = self.lead() {
                 return elsewhere;
             }

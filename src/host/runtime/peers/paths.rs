@@ -15,7 +15,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often the machine's addresses are listed.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(5);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// In the data directory: a host's id and its further addresses, one host a line.
 const FILE: &str = "further-addresses";
 
@@ -41,11 +41,11 @@ impl PathTracker {
         tracker
     }
 
-    pub(crate) fn look(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn poll(&mut self) -> anyhow::Result<()> {
         let now = self.host.clocks.now().monotonic;
         if self.next <= now {
             self.host.paths.offer(self.own().context("list this machine's addresses")?);
-            self.next = now + LOOK_EVERY;
+            self.next = now + POLL_INTERVAL;
         }
         let further = self.host.paths.further();
         if further != self.saved {

@@ -85,7 +85,7 @@ impl Watch {
 }
 
 /// The worker's side: reports the requests on this device until the host closes the channel.
-pub(crate) fn look(device: &str) -> anyhow::Result<()> {
+pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
     let (starting, Wanted { ports, token }) = Starting::begin(&Job::Selftest(device.to_owned()))?;
     let mut capture = match LiveCapture::open(device, &ports) {
         Ok(capture) => capture,

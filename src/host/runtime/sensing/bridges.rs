@@ -17,7 +17,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::workers::job::Job;
 
 /// How often new bridges are looked for. A server takes longer from its start to its first answer.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The sensor of one bridge.
 #[derive(Clone)]
@@ -52,7 +52,7 @@ pub(super) fn follow(
     let (mut revision, mut bridges) = (None, Vec::new());
     let mut running: BTreeMap<String, (BridgeSensor, JoinHandle<()>)> = BTreeMap::new();
     while !shared.is_stopped() {
-        std::thread::park_timeout(LOOK_EVERY);
+        std::thread::park_timeout(POLL_INTERVAL);
         let now = Some(host.views().compute.revision());
         if std::mem::replace(&mut revision, now) != now {
             bridges = wanted(&host.views().compute, host.identity.host);

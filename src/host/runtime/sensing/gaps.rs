@@ -22,7 +22,7 @@ const SILENCE_ENDS_MICROS: u64 = 60_000_000;
 const QUIET_BYTES: u64 = 600;
 const QUIET_TIME: Duration = Duration::from_millis(400);
 /// So many such times in a row are more than a pause between two words.
-const QUIET_LOOKS: u32 = 5;
+const QUIET_POLLS: u32 = 5;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// What the sensors know of a server's dialogs.
@@ -66,7 +66,7 @@ impl Gaps {
     /// Whether a server that fails its check may be restarted. If it sends audio, the check is
     /// wrong, or calls have outlived the part that hangs.
     pub(crate) async fn stays_quiet(&self, engines: &Client, vps: VpsId) -> bool {
-        for _ in 0..QUIET_LOOKS {
+        for _ in 0..QUIET_POLLS {
             if !self.sends_no_audio(engines, vps).await {
                 return false;
             }

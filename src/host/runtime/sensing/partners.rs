@@ -13,7 +13,7 @@ use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::recent_registrations::RecentRegistrations;
 
 /// How often the log's standings are read again.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(5);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the firewall is reminded of all partners: it forgets them after a day.
 const REMIND_EVERY: Duration = Duration::from_secs(3_600);
 
@@ -24,31 +24,31 @@ pub(crate) struct Partners {
     removed: Vec<IpAddr>,
     /// The time of the newest report that the firewall has heard of.
     welcomed_upto: Timestamp,
-    next_look: Duration,
+    next_poll: Duration,
     next_reminder: Duration,
 }
 
 impl Partners {
     pub(crate) fn new(registered: RecentRegistrations) -> Self {
-        let (next_look, next_reminder) = (Duration::ZERO, Duration::ZERO);
+        let (next_poll, next_reminder) = (Duration::ZERO, Duration::ZERO);
         Self {
             registered,
             known: BTreeSet::new(),
             removed: Vec::new(),
             welcomed_upto: Timestamp::ZERO,
-            next_look,
+            next_poll,
             next_reminder,
         }
     }
 
     /// Reads the log's standings if that is due, and exempts their sources from feeds and country
     /// blocks. That includes the phones of other hosts' servers, which may come here at any time.
-    pub(crate) fn look(&mut self, views: &ReadModels, orders: &FirewallHandle, now: Now) {
+    pub(crate) fn poll(&mut self, views: &ReadModels, orders: &FirewallHandle, now: Now) {
         self.removed = views.known_sources.removals(now.wall).map(|removal| removal.source).collect();
-        if now.monotonic < self.next_look {
+        if now.monotonic < self.next_poll {
             return;
         }
-        self.next_look = now.monotonic + LOOK_EVERY;
+        self.next_poll = now.monotonic + POLL_INTERVAL;
         let is_reminder = self.next_reminder <= now.monotonic;
         if is_reminder {
             self.next_reminder = now.monotonic + REMIND_EVERY;

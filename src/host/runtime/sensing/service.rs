@@ -19,11 +19,11 @@ use crate::runtime::storage::data_dir::DataDirectory;
 /// The file in the data directory.
 const FILE: &str = "phones";
 /// The shortest time between two writes.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The longest one, in looks. Even an unchanged file must say until when the host has watched.
-const MAX_LOOKS: usize = 12;
+const MAX_POLLS: usize = 12;
 /// A larger file waits for further looks, to spare the disk.
-const BYTES_PER_LOOK: usize = 50_000;
+const BYTES_PER_POLL: usize = 50_000;
 
 /// What the sensors have seen of the service of telephone systems.
 #[derive(Default)]
@@ -99,14 +99,14 @@ impl ServiceState {
 }
 
 fn keep_saving(state: &Weak<ServiceState>) {
-    let mut looks = 0;
+    let mut polls = 0;
     loop {
-        std::thread::park_timeout(LOOK_EVERY);
+        std::thread::park_timeout(POLL_INTERVAL);
         let Some(state) = state.upgrade() else { return };
         let bytes = lock(&state.file).as_ref().map_or(0, |file| file.bytes);
-        looks += 1;
-        if MAX_LOOKS <= looks || (bytes <= looks * BYTES_PER_LOOK && state.tracker().has_changed()) {
-            looks = 0;
+        polls += 1;
+        if MAX_POLLS <= polls || (bytes <= polls * BYTES_PER_POLL && state.tracker().has_changed()) {
+            polls = 0;
             state.save();
         }
     }

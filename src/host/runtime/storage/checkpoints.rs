@@ -27,9 +27,9 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::state::{CheckpointStatus, EndedRebuild, SharedState};
 
 /// How often to check whether a checkpoint is due.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The same while checkpoints contain erased data.
-const LOOK_SOON: Duration = Duration::from_secs(1);
+const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(1);
 /// Entries after which a checkpoint is due; a start folds as many in a tenth of a second.
 const ENTRIES: u64 = 50_000;
 /// Time after which a checkpoint is due if the log has advanced.
@@ -154,7 +154,7 @@ impl CheckpointWorker {
     }
 
     fn pause(&self) -> Duration {
-        if self.saved < *self.host.state.erased.borrow() { LOOK_SOON } else { LOOK_EVERY }
+        if self.saved < *self.host.state.erased.borrow() { POLL_INTERVAL_SHORT } else { POLL_INTERVAL }
     }
 
     /// The parts of the read models in use: checkpoints share most of their attacks with them.

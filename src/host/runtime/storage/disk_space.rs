@@ -11,9 +11,9 @@ use log_format::reserve::{Reserve, SpaceLimits, SpaceState};
 use projections::host_status::DiskState;
 
 /// How often to check: even a busy writer needs longer to fill the space above the limit.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Checks between two attempts to restore a spent reserve.
-const LOOKS_BEFORE_KEEPING: u32 = 60;
+const POLLS_BEFORE_KEEPING: u32 = 60;
 
 /// The last state of the disk.
 #[derive(Clone, Default)]
@@ -38,11 +38,11 @@ impl Space {
 pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     let space = Space::default();
     let (told, data) = (space.clone(), data.to_owned());
-    let look = move || {
+    let poll = move || {
         let limits = SpaceLimits::default();
         let reserve = Reserve::new(Arc::new(StdDisk), &data, limits);
         keep(&reserve);
-        let mut looks = 0;
+        let mut polls = 0;
         loop {
             match StdDisk.space(&data) {
                 Ok(found) => {
@@ -54,15 +54,15 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
                 }
                 Err(error) => tracing::warn!(%error, "cannot read the free space of the disk"),
             }
-            looks += 1;
-            if looks == LOOKS_BEFORE_KEEPING {
-                looks = 0;
+            polls += 1;
+            if polls == POLLS_BEFORE_KEEPING {
+                polls = 0;
                 keep(&reserve);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     };
-    std::thread::Builder::new().name("space".to_owned()).spawn(look)?;
+    std::thread::Builder::new().name("space".to_owned()).spawn(poll)?;
     Ok(space)
 }
 

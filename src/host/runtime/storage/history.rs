@@ -110,7 +110,7 @@ impl HistoryCache {
         let mut done = self.0.done.subscribe();
         let found = async {
             loop {
-                if let Some(found) = self.look(at) {
+                if let Some(found) = self.known_answer(at) {
                     return found;
                 }
                 if done.changed().await.is_err() {
@@ -125,7 +125,7 @@ impl HistoryCache {
     }
 
     /// The answer for a moment, if it is known; `None`: the thread will find out.
-    fn look(&self, at: At) -> Option<Result<Past, PastError>> {
+    fn known_answer(&self, at: At) -> Option<Result<Past, PastError>> {
         let forgotten = self.0.host.views().forgotten();
         let (mut cache, now) = (self.cache(), Instant::now());
         cache.forget(now, &forgotten);

@@ -14,7 +14,7 @@ use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before the same report is made again: another host may still have an address in it.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// How long an address may be missing, as during a boot or a repair, and stay the host's.
@@ -33,7 +33,7 @@ impl BackgroundTask for AddressReporter {
     const NAME: &'static str = "addresses";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let (next, now) = (Next::After(LOOK_EVERY), self.host.clocks.now().monotonic);
+        let (next, now) = (Next::After(POLL_INTERVAL), self.host.clocks.now().monotonic);
         // The task `member_list` tells of a machine whose addresses cannot be listed.
         let report = self.present().ok().and_then(|present| self.report(&present, now));
         let is_new = |new: &HostRenumbered| {

@@ -21,7 +21,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::coverage::silence_warning;
 use crate::runtime::sensing::sensor::SensorState;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a refused copy of a host is shown after its last attempt.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
@@ -67,7 +67,7 @@ impl BackgroundTask for AlertTask {
         let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
         self.host.state.dangers.send_replace(noticed);
-        TaskOutcome::ok(Next::After(LOOK_EVERY))
+        TaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
 

@@ -15,7 +15,7 @@ use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Between two runs once nothing is left to do.
 const REST: Duration = Duration::from_secs(86_400);
@@ -75,6 +75,6 @@ impl BackgroundTask for EarlierChoices {
         {
             return TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
         }
-        TaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(LOOK_INTERVAL) })
+        TaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(POLL_INTERVAL) })
     }
 }

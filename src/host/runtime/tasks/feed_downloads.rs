@@ -28,7 +28,7 @@ use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
 /// How often to check for feeds that are due.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the pages of one feed may take in a row; other feeds wait.
 const WITHIN: Duration = Duration::from_secs(60);
 /// Pages that a provider is asked for in a row, and the pause behind them: APIBan limits its
@@ -107,7 +107,7 @@ impl BackgroundTask for FeedDownloadTask {
             }
             self.tried.insert(name.clone(), tried);
         }
-        TaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(LOOK_EVERY) })
+        TaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(POLL_INTERVAL) })
     }
 }
 

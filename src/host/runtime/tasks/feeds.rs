@@ -17,7 +17,7 @@ use crate::runtime::state::LoadedFeed;
 use crate::shared_files::SharedFiles;
 
 /// How often to check for files that arrived or expired.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Feeds with their modes and files, and how many of them must list an address.
 type Applied = (Vec<(Text, RuleMode, FileDigest)>, usize);
@@ -40,13 +40,13 @@ impl BackgroundTask for FeedTask {
         let next = if self.host.views().feeds.iter().next().is_none() {
             Next::OnLog
         } else {
-            Next::OnLogOrAfter(LOOK_EVERY)
+            Next::OnLogOrAfter(POLL_INTERVAL)
         };
         let held = self.host.state.feeds.read().unwrap_or_else(PoisonError::into_inner).clone();
         let files = Arc::clone(&self.files);
         let loaded = tokio::task::spawn_blocking(move || Self::load(&files, wanted, &held)).await;
         let Ok(loaded) = loaded else {
-            return TaskOutcome::failed(Next::After(LOOK_EVERY), "cannot read the feeds".to_owned());
+            return TaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot read the feeds".to_owned());
         };
         let feeds: Vec<_> = loaded.iter().map(|feed| (feed.name.clone(), feed.mode, feed.digest)).collect();
         let applied = Some((feeds, quorum));
@@ -57,7 +57,7 @@ impl BackgroundTask for FeedTask {
         let (firewall, feeds) = (self.firewall.clone(), loaded.len());
         let blocked = tokio::task::spawn_blocking(move || apply(&loaded, quorum, &firewall)).await;
         let Ok(Blocked { v4, v6 }) = blocked else {
-            return TaskOutcome::failed(Next::After(LOOK_EVERY), "cannot combine the feeds".to_owned());
+            return TaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());
         };
         if self.applied.is_some() || 0 < feeds {
             tracing::info!(feeds, v4, v6, "blocklist feeds applied");

@@ -56,7 +56,7 @@ impl GeoIpTask {
     pub(crate) fn start(config: &Config, files: Arc<SharedFiles>, host: Arc<HostHandle>) -> Self {
         let own = config.geo.database.clone().or_else(installed);
         let chosen = ChosenDatabase { geo: Geo::default(), files, host, own };
-        chosen.look();
+        chosen.load_chosen();
         Self { chosen: Arc::new(chosen), tried: None, reminder: None }
     }
 
@@ -81,7 +81,7 @@ impl BackgroundTask for GeoIpTask {
         if !self.tried.as_ref().is_some_and(is_tried) {
             self.tried = Some((found, now));
             let chosen = Arc::clone(&self.chosen);
-            let _ = tokio::task::spawn_blocking(move || chosen.look()).await; // The next run retries it.
+            let _ = tokio::task::spawn_blocking(move || chosen.load_chosen()).await; // The next run retries it.
         }
         let problem = self.chosen.geo.now().problem;
         if self.reminder.take_if(|due| *due <= now).is_some() && !problem.is_empty() {
@@ -106,7 +106,7 @@ impl ChosenDatabase {
     }
 
     /// Loads the chosen database. If that fails, the current one stays in use.
-    fn look(&self) {
+    fn load_chosen(&self) {
         let wanted = self.wanted();
         if self.is_settled(wanted) {
             return;

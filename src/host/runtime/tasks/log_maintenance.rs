@@ -11,7 +11,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::state::SharedState;
 
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) struct LogMaintenance {
     pub(crate) host: Arc<HostHandle>,
@@ -23,7 +23,7 @@ impl BackgroundTask for LogMaintenance {
     async fn run_once(&mut self) -> TaskOutcome {
         let state = &self.host.state;
         let troubles = state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
-        let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(LOOK_EVERY));
+        let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(POLL_INTERVAL));
         let progress =
             Some(state.awaited_chapters.load(Ordering::Relaxed)).filter(|count| *count != 0).map(|count| {
                 format!("fetches {count} old chapters of the log, and cannot show their time until then")

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::peers::paths::{LOOK_EVERY, PathTracker};
+use crate::runtime::peers::paths::{POLL_INTERVAL, PathTracker};
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
@@ -23,8 +23,8 @@ impl BackgroundTask for MemberList {
     const NAME: &'static str = "member_list";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let next = Next::OnLogOrAfter(LOOK_EVERY);
-        match self.save_members().and(self.paths.look()) {
+        let next = Next::OnLogOrAfter(POLL_INTERVAL);
+        match self.save_members().and(self.paths.poll()) {
             Ok(()) => TaskOutcome::ok(next),
             Err(error) => TaskOutcome::failed(next, format!("{error:#}")),
         }

@@ -14,7 +14,7 @@ use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
-use crate::runtime::sensing::partners::{LOOK_EVERY, Partners};
+use crate::runtime::sensing::partners::{POLL_INTERVAL, Partners};
 use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
 
@@ -50,7 +50,7 @@ impl SensorPolicy {
     fn guests(&mut self) -> Vec<[u8; 6]> {
         let now = self.host.clocks.now().monotonic;
         if self.guests.1 <= now {
-            self.guests = (guests::addresses(), now + LOOK_EVERY / 2);
+            self.guests = (guests::addresses(), now + POLL_INTERVAL / 2);
         }
         self.guests.0.clone()
     }
@@ -77,7 +77,7 @@ impl BackgroundTask for SensorPolicy {
         let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
-            self.known_sources.look(&views, &self.orders, self.host.clocks.now());
+            self.known_sources.poll(&views, &self.orders, self.host.clocks.now());
             if self.servers.revision != views.compute.revision() {
                 let hosts: Vec<IpAddr> =
                     views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
@@ -104,7 +104,7 @@ impl BackgroundTask for SensorPolicy {
         let followed = self.sensors.service.follow(&self.host);
         self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
-        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
+        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How soon other hosts list a new session.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
@@ -29,6 +29,6 @@ impl BackgroundTask for SignInTask {
                 format!("sign-ins are not in the log yet: {error}"),
             );
         }
-        TaskOutcome::ok(Next::After(LOOK_EVERY))
+        TaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }

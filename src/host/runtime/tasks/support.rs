@@ -10,7 +10,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::support::{self, Note};
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct SupportNotes {
     pub(crate) host: Arc<HostHandle>,
@@ -20,7 +20,7 @@ impl BackgroundTask for SupportNotes {
     const NAME: &'static str = "support";
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let next = Next::After(LOOK_EVERY);
+        let next = Next::After(POLL_INTERVAL);
         match self.submit().await {
             Ok(()) => TaskOutcome::ok(next),
             Err(error) => {

@@ -10,7 +10,7 @@ use projections::decide::{Calendar, Caller, CommandBody, HOUSEKEEPING};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Between two runs once nothing is left to do.
 const REST: Duration = Duration::from_secs(86_400);
 
@@ -49,6 +49,6 @@ impl BackgroundTask for DefaultTimeZone {
             // The next run sees whether it holds.
             drop(self.host.submit(HOUSEKEEPING, by, body).await);
         }
-        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_INTERVAL))
+        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }

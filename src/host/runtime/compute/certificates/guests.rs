@@ -27,7 +27,7 @@ const MAX_AT_ONCE: usize = 8;
 pub(crate) struct GuestCertificateTask {
     engines: Arc<EngineHost>,
     /// By certificate and run: the monotonic time of the next look, and the looks without success.
-    looks: BTreeMap<(SecretId, Timestamp), (Duration, u32)>,
+    next_polls: BTreeMap<(SecretId, Timestamp), (Duration, u32)>,
 }
 
 struct Due {
@@ -41,11 +41,11 @@ impl BackgroundTask for GuestCertificateTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let (due, next) =
-            (self.due(), if self.looks.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
+            (self.due(), if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
         let (results, mut outcome) =
             (join_all(due.iter().map(|own| self.install(own))).await, TaskOutcome::ok(next));
         for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
-            let (at, misses) = self.looks.entry((issued.pem.key, run)).or_default();
+            let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
             let (is_in_use, problem) =
                 (matches!(result, Ok(true)), result.err().map(|error| one_line(&format!("{error:#}"))));
             let mut pause = if is_in_use {
@@ -72,18 +72,18 @@ impl BackgroundTask for GuestCertificateTask {
 
 impl GuestCertificateTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, looks: BTreeMap::new() }
+        Self { engines, next_polls: BTreeMap::new() }
     }
 
     /// Those that have waited longest.
     fn due(&mut self) -> Vec<Due> {
-        let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.looks), Vec::new());
+        let (host, before, mut due) = (&self.engines.host, std::mem::take(&mut self.next_polls), Vec::new());
         let (views, now) = (host.views(), host.clocks.now().monotonic);
         let running = views.compute.certificates().filter(|own| own.is_running());
         for (vps, issued) in running.filter_map(|own| own.server.zip(own.record.issued.as_ref())) {
             if vps.place.host == host.identity.host {
                 let key = (issued.pem.key, vps.condition.1);
-                let (at, _) = *self.looks.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
+                let (at, _) = *self.next_polls.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
                 due.extend((at <= now).then_some((at, vps, issued)));
             }
         }

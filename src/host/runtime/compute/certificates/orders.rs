@@ -19,7 +19,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// The purpose for which the account's key is sealed.
 pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// An order that the log has not taken must not be repeated at once: the authority counts it.
 const PAUSE_WITHOUT_LOG: Duration = Duration::from_secs(300);
 const MAX_ORDER_TIME: Duration = Duration::from_secs(1_800);
@@ -50,7 +50,7 @@ impl BackgroundTask for CertificateOrderTask {
         {
             return TaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
         }
-        TaskOutcome::ok(Next::OnLogOrAfter(LOOK_EVERY))
+        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }
 

@@ -18,7 +18,7 @@ use super::orders::ACCOUNT_KEY;
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
 /// How long the task counts as failed after a refusal, so that its alert reaches a person.
@@ -54,9 +54,9 @@ impl BackgroundTask for RevocationTask {
         }
         if let Err(error) = noting {
             let problem = format!("cannot read a server's certificate: {error:#}");
-            return TaskOutcome::failed(Next::After(LOOK_EVERY), problem);
+            return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
         }
-        let next = Next::OnLogOrAfter(LOOK_EVERY);
+        let next = Next::OnLogOrAfter(POLL_INTERVAL);
         self.refused.take_if(|(until, _)| *until <= now);
         match self.failed.values().next().or(self.refused.as_ref()) {
             Some((_, problem)) => TaskOutcome::failed(next, problem.clone()),

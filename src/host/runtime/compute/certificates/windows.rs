@@ -18,12 +18,12 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
 /// The wait if it asks for none, or does not answer.
 const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct RenewalWindowTask {
     engines: Arc<EngineHost>,
     /// When the authority is asked next about each certificate.
-    looks: BTreeMap<SecretId, Timestamp>,
+    next_polls: BTreeMap<SecretId, Timestamp>,
 }
 
 impl BackgroundTask for RenewalWindowTask {
@@ -32,12 +32,12 @@ impl BackgroundTask for RenewalWindowTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let Some((settings, issued)) = self.due(now) else { return TaskOutcome::ok(Next::After(LOOK_EVERY)) };
+        let Some((settings, issued)) = self.due(now) else { return TaskOutcome::ok(Next::After(POLL_INTERVAL)) };
         let (authority, next) = (self.engines.authority(&settings), Next::After(Self::PAUSE));
         let window =
             async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
         let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
-        self.looks.insert(issued.pem.key, now.after(wait));
+        self.next_polls.insert(issued.pem.key, now.after(wait));
         // Without an answer, the time that the certificate's life gives stays.
         let window =
             window.inspect_err(|error| tracing::warn!("no renewal information: {error:#}")).ok().flatten();
@@ -55,11 +55,11 @@ impl BackgroundTask for RenewalWindowTask {
 
 impl RenewalWindowTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, looks: BTreeMap::new() }
+        Self { engines, next_polls: BTreeMap::new() }
     }
 
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
-        let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.looks));
+        let (views, before) = (self.engines.host.views(), std::mem::take(&mut self.next_polls));
         let settings = &views.compute.acme()?.settings;
         let all = views.compute.certificates().filter_map(|own| own.record.issued.as_ref());
         let all = Vec::from_iter(all.filter(|own| own.directory == settings.directory && now < own.renew_at));
@@ -67,8 +67,8 @@ impl RenewalWindowTask {
         let first = |own: &CertificateIssued| {
             (own.pem.key, before.get(&own.pem.key).copied().unwrap_or(now.after(WAITS.0)))
         };
-        self.looks = all.iter().copied().map(first).collect();
-        let due = all.into_iter().find(|own| self.looks.get(&own.pem.key).is_some_and(|at| *at <= now))?;
+        self.next_polls = all.iter().copied().map(first).collect();
+        let due = all.into_iter().find(|own| self.next_polls.get(&own.pem.key).is_some_and(|at| *at <= now))?;
         Some((settings.clone(), due.clone()))
     }
 }

@@ -105,11 +105,11 @@ mod tests {
 
     /// The second at which the move is done, or why it turns back.
     fn verdict(mut arrival: Arrival, seen: impl Fn(u64) -> (Reach, bool)) -> Result<u64, String> {
-        let look = |second| {
+        let poll = |second| {
             let (reach, has_served) = seen(second);
             Some(arrival.see(reach, has_served, Duration::from_secs(second))?.map(|()| second))
         };
-        (0..1_000).find_map(look).unwrap()
+        (0..1_000).find_map(poll).unwrap()
     }
 
     fn fails(why: &str) -> Result<u64, String> {

@@ -40,7 +40,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a server may take to stop and to get its snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(MAX_GRACE as u64 + 300);
 /// How often the log is read while a snapshot is awaited, and how often the source hears of it.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The most failbacks that one request names.
 const MAX_FAILBACKS: usize = 3_000;
@@ -391,7 +391,7 @@ impl SiteHandler {
                 reported = Instant::now();
                 wire::send_frame(stream, Frame::Data(Vec::new())).await?;
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
         Err(Problem::new(
             ProblemCode::EngineFailed,

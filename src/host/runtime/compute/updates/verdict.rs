@@ -95,12 +95,12 @@ mod tests {
         let before = serving(true, &office(Timestamp::ZERO, 10));
         let run = CommandRun { exit_code: Some(0), output: None, before, silent_at: None };
         let mut wait = Wait::new(&run, Duration::from_secs(120));
-        let look = |second| {
+        let poll = |second| {
             let (answers, summary) = seen(second);
             let reply = if answers { HealthCheckResult::Answered } else { HealthCheckResult::Silent };
             Some((second, wait.see(reply, at(second), &summary, Duration::from_secs(second))?.err()))
         };
-        (0..1_000).find_map(look).unwrap()
+        (0..1_000).find_map(poll).unwrap()
     }
 
     #[test]

@@ -54,7 +54,7 @@ impl Copies {
     }
 
     /// Returns the servers that have come to this host, each with its former one.
-    pub(super) fn look(&mut self, compute: &Compute, this: HostId) -> Vec<(VpsId, HostId)> {
+    pub(super) fn poll(&mut self, compute: &Compute, this: HostId) -> Vec<(VpsId, HostId)> {
         self.servers.retain(|id, _| compute.vps(*id).is_some());
         self.copied.retain(|id, _| compute.vps(*id).is_some());
         let mut arrived = Vec::new();

@@ -81,7 +81,7 @@ pub(crate) struct Knowledge {
 
 impl Knowledge {
     /// Notes the servers that have come, and forgets those that cannot come any more.
-    pub(super) fn look(&mut self, compute: &Compute, this: HostId, now: Duration) {
+    pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|vps| vps.place.host == this);
         let is_new = |vps: &&Vps| self.own.as_ref().is_some_and(|own| !own.contains(&vps.id));
         for vps in Vec::from_iter(here().filter(is_new)) {
@@ -132,7 +132,7 @@ impl Knowledge {
         this: HostId,
         now: Duration,
     ) -> Vec<(VpsId, Vec<u8>)> {
-        self.look(compute, this, now);
+        self.poll(compute, this, now);
         let is_complete = |id: &VpsId, kept: &mut Kept| {
             kept.arrived_at
                 .is_some_and(|at| Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now)

@@ -20,8 +20,8 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two looks, and the same while a server changes its host.
-const LOOK_INTERVAL: Duration = Duration::from_secs(2);
-const LOOK_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
 /// A host that is still fetching the log does not know all servers. So it removes the graphs of one
 /// that it has never known only after this time, and looks for such again as often.
 const TIDY_INTERVAL: Duration = Duration::from_secs(600);
@@ -30,7 +30,7 @@ pub(crate) struct HandoverTask {
     shared: Arc<HealthReports>,
     stores: Arc<Stores>,
     /// The revision of the servers' state at the last look, and when the next one is due.
-    looked: (u64, Duration),
+    last_poll: (u64, Duration),
     /// The servers that the log had at the last look.
     known: BTreeSet<VpsId>,
     next_tidying: Duration,
@@ -44,12 +44,12 @@ impl BackgroundTask for HandoverTask {
     async fn run_once(&mut self) -> TaskOutcome {
         let host = Arc::clone(&self.stores.host);
         let (now, revision) = (host.clocks.now().monotonic, host.views().compute.revision());
-        if revision != self.looked.0 || self.looked.1 <= now {
-            let pause = self.look(now).await;
+        if revision != self.last_poll.0 || self.last_poll.1 <= now {
+            let pause = self.poll(now).await;
             self.tidy(now).await;
-            self.looked = (revision, now + pause);
+            self.last_poll = (revision, now + pause);
         }
-        let next = Next::OnLogOrAfter(self.looked.1.saturating_sub(host.clocks.now().monotonic));
+        let next = Next::OnLogOrAfter(self.last_poll.1.saturating_sub(host.clocks.now().monotonic));
         self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
@@ -64,8 +64,8 @@ impl HandoverTask {
         let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
         let stores = Arc::new(Stores { host, sensors, metrics, copies: Default::default() });
         shared.use_stores(Arc::clone(&stores));
-        let (looked, known, problem) = Default::default();
-        Self { shared: Arc::clone(shared), stores, looked, known, next_tidying, problem }
+        let (last_poll, known, problem) = Default::default();
+        Self { shared: Arc::clone(shared), stores, last_poll, known, next_tidying, problem }
     }
 
     /// Works with the files on a thread that may block.
@@ -78,7 +78,7 @@ impl HandoverTask {
     }
 
     /// Returns the time until the next look.
-    async fn look(&mut self, now: Duration) -> Duration {
+    async fn poll(&mut self, now: Duration) -> Duration {
         let (host, this) = (Arc::clone(&self.stores.host), self.stores.host.identity.host);
         let (arrived, mut phones, mut files, is_moving) = {
             let (views, mut knowledge) = (host.views(), self.shared.knowledge());
@@ -86,8 +86,8 @@ impl HandoverTask {
             let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
             let others =
                 active.filter(|own| *own != this && compute.host(*own).is_some() && !compute.is_away(*own));
-            knowledge.look(compute, this, now);
-            let arrived = copies.look(compute, this);
+            knowledge.poll(compute, this, now);
+            let arrived = copies.poll(compute, this);
             let others = Vec::from_iter(others);
             let files = copies.due(compute, this, &others, now);
             let is_moving = !arrived.is_empty() || compute.open_jobs().any(|job| job.changes_host());
@@ -116,8 +116,8 @@ impl HandoverTask {
         }
         match (has_more, is_moving) {
             (true, _) => Duration::ZERO,
-            (false, true) => LOOK_INTERVAL_DURING_MOVE,
-            (false, false) => LOOK_INTERVAL,
+            (false, true) => POLL_INTERVAL_DURING_MOVE,
+            (false, false) => POLL_INTERVAL,
         }
     }
 
