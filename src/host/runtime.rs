@@ -82,9 +82,9 @@ use crate::panics;
 /// Threads that run tasks.
 const TASK_THREADS: usize = 2;
 /// How often a running host checks that its threads run.
-const CHECK_EVERY: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it returns free memory to the system.
-const FREE_EVERY: Duration = Duration::from_secs(5);
+const FREE_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a host that stops checks whether another leads.
 const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How many times at most: one second, less than an election.
@@ -186,8 +186,8 @@ impl Host {
         reload: impl Fn(&Self),
     ) -> anyhow::Result<()> {
         pulse.beat();
-        let mut check = tokio::time::interval(CHECK_EVERY);
-        let mut free = tokio::time::interval(FREE_EVERY);
+        let mut check = tokio::time::interval(CHECK_INTERVAL);
+        let mut free = tokio::time::interval(FREE_INTERVAL);
         free.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {

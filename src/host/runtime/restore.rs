@@ -38,7 +38,7 @@ const WITNESS_KEY: &str = "witness.key";
 /// last save, and so many times as long as that took.
 const SAVE_AFTER: (Duration, u32) = (Duration::from_secs(1), 5);
 /// How often a long fold writes its progress into the host's log.
-const TELL_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A host's restored state.
 pub(crate) struct RestoredHost {
@@ -214,12 +214,12 @@ fn fold_and_save(
     let (from, now) = (folded.applied(), || clocks.now().monotonic);
     tracing::info!(saved = %from, %commit, "folding the log from its checkpoint or saved state");
     let (mut progress, mut tell_at, mut save_at) =
-        (Progress::default(), now() + TELL_EVERY, now() + SAVE_AFTER.0);
+        (Progress::default(), now() + PROGRESS_INTERVAL, now() + SAVE_AFTER.0);
     let mut report = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
         progress.note(now(), format_args!("reading the log: entry {index} of {commit}, {percent} %"));
         if tell_at <= now() {
-            tell_at = now() + TELL_EVERY;
+            tell_at = now() + PROGRESS_INTERVAL;
             tracing::info!(entry = %index, %commit, percent, "reading the log");
         }
     };

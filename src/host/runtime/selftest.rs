@@ -61,7 +61,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// When a host tests itself after its start, and how often it retries while no other host can help.
 const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
 /// How often a host tests itself.
-const TEST_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+const TEST_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// Systems that passed within this time must answer.
 const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -281,7 +281,7 @@ impl BackgroundTask for DailySelfTest {
             return TaskOutcome::ok(Next::After(FIRST_AFTER));
         }
         match self.selftest.start() {
-            Ok(_) => TaskOutcome::ok(Next::After(TEST_EVERY)),
+            Ok(_) => TaskOutcome::ok(Next::After(TEST_INTERVAL)),
             Err(Refusal { detail: reason, .. }) => {
                 tracing::debug!(reason, "this host does not test its protection now");
                 TaskOutcome::failed(Next::After(FIRST_AFTER), reason)

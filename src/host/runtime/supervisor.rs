@@ -5,7 +5,7 @@ use std::time::Duration;
 use engines::supervisor::notify;
 
 /// How often a start reports its progress at most.
-const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a start may go on after its last progress: the unit's `TimeoutStartSec`.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
@@ -19,7 +19,7 @@ impl Progress {
     /// The start has advanced, at this time of the monotonic clock.
     pub(crate) fn note(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
         if self.next <= now {
-            self.next = now + PROGRESS_EVERY;
+            self.next = now + PROGRESS_INTERVAL;
             notify(&format!("EXTEND_TIMEOUT_USEC={}\nSTATUS={status}", START_TIMEOUT.as_micros()));
         }
     }

@@ -10,7 +10,7 @@ use super::process::{Counts, FirewallProcess};
 use crate::runtime::handle::HostHandle;
 
 /// How often the kernel's counters are read.
-const COUNT_EVERY: Duration = Duration::from_secs(1);
+const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The firewall's counters as they were read last.
 pub(crate) struct Counters {
@@ -41,7 +41,7 @@ impl Counters {
             return Ok(());
         }
         let now = host.clocks.now();
-        self.next = now.monotonic + COUNT_EVERY;
+        self.next = now.monotonic + COUNT_INTERVAL;
         let Some(firewall) = firewall else { return Ok(()) };
         let Counts { fast_path: state, fast_path_drops, fills, drops } = firewall.counts(now.wall)?;
         self.fast_path_text = match &state {

@@ -20,7 +20,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
 /// resolver does not report times to live.
-const EVERY: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_secs(60);
 /// How long an answer may take. The system's resolver gives up earlier (resolv.conf(5): two tries
 /// of 5 s).
 const WITHIN: Duration = Duration::from_secs(30);
@@ -113,7 +113,7 @@ impl BackgroundTask for ResolveNames {
         let (names, due) = {
             let mut shared = self.exemptions.lock();
             let later = shared.due.filter(|due| now < *due);
-            let due = *shared.due.insert(later.unwrap_or(now + EVERY));
+            let due = *shared.due.insert(later.unwrap_or(now + INTERVAL));
             (later.is_none().then(|| shared.names.clone()), due)
         };
         if let Some(names) = names {

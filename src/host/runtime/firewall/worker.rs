@@ -42,9 +42,9 @@ use crate::runtime::urgent::Urgent;
 use crate::runtime::workers::Workers;
 
 /// How often the kernel is compared with the plan.
-const CONVERGE_EVERY: Duration = Duration::from_secs(30);
+const CONVERGE_INTERVAL: Duration = Duration::from_secs(30);
 /// The same after a failure.
-const RETRY_EVERY: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Commands brought to the kernel in one transaction.
 const BATCH: usize = 4_096;
 
@@ -495,7 +495,7 @@ impl FirewallWorker {
 
     fn converge(&mut self, plan: &FirewallPlan, upto: LogIndex, now: Timestamp) {
         (self.is_plan_asked, self.awaits_plan) = (false, false);
-        self.next_converge = self.host.clocks.now().monotonic + CONVERGE_EVERY;
+        self.next_converge = self.host.clocks.now().monotonic + CONVERGE_INTERVAL;
         self.counters.next = Duration::ZERO;
         let watching = why_watching(&plan.settings, self.host.identity.host);
         let has_mode_changed = self.watching.is_some() != watching.is_some();
@@ -686,7 +686,7 @@ impl FirewallWorker {
         self.is_loading = false;
         self.loads_countries_since = None;
         self.firewall = None; // The next attempt starts a new process and reads the table again.
-        self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
+        self.next_converge = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         self.is_plan_asked = false;
     }
 
@@ -703,7 +703,7 @@ impl FirewallWorker {
         if !self.is_plan_asked && self.host.inbox.offer(Input::Plan).is_ok() {
             self.is_plan_asked = true;
         }
-        self.next_converge = self.host.clocks.now().monotonic + RETRY_EVERY;
+        self.next_converge = self.host.clocks.now().monotonic + RETRY_INTERVAL;
     }
 
     /// Checks the table after a notice. Our own changes leave it intact. The repair goes through

@@ -19,7 +19,7 @@ use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 /// Request for a part of a file; the digest and the offset follow.
 const WANTS_PART: &[u8] = b"shared-file:";
 /// How often missing files are asked for, and unused ones removed.
-const RETRY_EVERY: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct FileSyncTask {
     host: Arc<HostHandle>,
@@ -53,8 +53,8 @@ impl BackgroundTask for FileSyncTask {
         }
         self.remove_others(&named).await;
         self.known = named;
-        self.next = self.host.clocks.now().monotonic + RETRY_EVERY;
-        let next = Next::OnLogOrAfter(RETRY_EVERY);
+        self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
+        let next = Next::OnLogOrAfter(RETRY_INTERVAL);
         problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }

@@ -30,9 +30,9 @@ use crate::runtime::storage::data_dir::DataDirectory;
 /// The file in the data directory.
 const FILE: &str = "usage";
 /// The time between readings while a server starts, stops or moves: its counters end with its run.
-const READ_CHANGING_EVERY: Duration = Duration::from_millis(250);
+const READ_CHANGING_INTERVAL: Duration = Duration::from_millis(250);
 /// The time between readings, and between saves, while no server of the cluster runs.
-const IDLE_EVERY: Duration = Duration::from_secs(60);
+const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 /// A host that has heard no leader for so long reads nothing: its servers may have been taken over.
 /// If they are still its own afterwards, their counters cover that time.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(5);
@@ -69,18 +69,18 @@ impl BackgroundTask for UsageTask {
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let (now, (read_every, save_every)) = (self.shared.host.clocks.now().monotonic, self.pace());
-        let is_due = |last: Option<Duration>, every| last.is_none_or(|last| last + every <= now);
-        if is_due(self.read_at, read_every) {
+        let (now, (read_interval, save_interval)) = (self.shared.host.clocks.now().monotonic, self.pace());
+        let is_due = |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
+        if is_due(self.read_at, read_interval) {
             self.read_at = Some(now);
             self.read().await;
-            if is_due(self.saved_at, save_every) {
+            if is_due(self.saved_at, save_interval) {
                 self.saved_at = Some(now);
                 self.problem = self.keep().await.err();
             }
             self.shared.publish_usage(self.open_days());
         }
-        let next = Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_every).saturating_sub(now));
+        let next = Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_interval).saturating_sub(now));
         self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
     }
 }
@@ -112,11 +112,11 @@ impl UsageTask {
         let is_settled = |state| matches!(state, VpsState::Running | VpsState::Stopped | VpsState::Failed);
         let mut own = compute.servers().filter(|vps| vps.place.host == this);
         if own.any(|vps| !is_settled(compute.state_of(vps))) {
-            (READ_CHANGING_EVERY, READ_EVERY)
+            (READ_CHANGING_INTERVAL, READ_EVERY)
         } else if compute.servers().any(|vps| vps.is_on) || self.meter.open.until == Timestamp::ZERO {
             (READ_EVERY, READ_EVERY)
         } else {
-            (IDLE_EVERY, IDLE_EVERY)
+            (IDLE_INTERVAL, IDLE_INTERVAL)
         }
     }
 

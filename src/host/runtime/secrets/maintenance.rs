@@ -17,9 +17,9 @@ use super::vault::Vault;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often the files are checked while the keys in use stay the same.
-const CHECK_EVERY: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The same while something could not be done.
-const RETRY_EVERY: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a key waits for its event: far longer than a command waits for a leader.
 const PENDING_FOR: Duration = Duration::from_secs(600);
 
@@ -45,7 +45,7 @@ impl BackgroundTask for SecretKeyTask {
         if used != self.used || spent != self.spent || self.next <= self.now() {
             (self.used, self.spent) = (used, spent);
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
-            self.next = self.now() + checked.clone().unwrap_or(RETRY_EVERY);
+            self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let before = std::mem::replace(&mut self.problem, checked.err());
             if let Some(problem) = self.problem.as_ref().filter(|_| before != self.problem) {
                 tracing::warn!("{problem}");
@@ -71,7 +71,7 @@ impl SecretKeyTask {
     /// Returns the time until the next check.
     async fn check(&mut self) -> anyhow::Result<Duration> {
         if !self.vault.is_key_holder() {
-            return Ok(RETRY_EVERY);
+            return Ok(RETRY_INTERVAL);
         }
         let used = self.used.clone();
         let Stock { missing, retired, pending } =
@@ -79,13 +79,13 @@ impl SecretKeyTask {
         let retired = &retired | &(&pending & &self.spent);
         let unused = &retired | &self.waiting.overdue(&pending, self.now());
         if missing.is_empty() && unused.is_empty() {
-            return Ok(CHECK_EVERY);
+            return Ok(CHECK_INTERVAL);
         }
         // A failure here must not hold up erasure.
         let missing = self.complete(missing).await;
         // To a host that is behind, a new key looks unused and an erased one looks missing.
         if self.vault.host.confirm().await.is_none() {
-            return missing.map(|_| RETRY_EVERY);
+            return missing.map(|_| RETRY_INTERVAL);
         }
         let used = self.in_use();
         for id in &unused - &used {
@@ -99,7 +99,7 @@ impl SecretKeyTask {
              hosts, restore secrets.key and the folder secrets, or use `palisade user reset-second-factor` and \
              `palisade user link`"
         );
-        Ok(CHECK_EVERY)
+        Ok(CHECK_INTERVAL)
     }
 
     /// Fetches keys, and returns those that are still missing.

@@ -17,7 +17,7 @@ const BUFFER: usize = 4 << 20;
 /// Longest UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
 /// How often refused reports are logged.
-const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The socket that receives reports.
 pub(crate) struct Listener {
@@ -125,7 +125,7 @@ impl Complaints {
         if now < self.next {
             return None;
         }
-        self.next = now + COMPLAIN_EVERY;
+        self.next = now + WARNING_INTERVAL;
         Some(std::mem::take(&mut self.refused))
     }
 }

@@ -15,7 +15,7 @@ use crate::runtime::recent_registrations::RecentRegistrations;
 /// How often the log's standings are read again.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the firewall is reminded of all partners: it forgets them after a day.
-const REMIND_EVERY: Duration = Duration::from_secs(3_600);
+const REMIND_INTERVAL: Duration = Duration::from_secs(3_600);
 
 pub(crate) struct Partners {
     registered: RecentRegistrations,
@@ -51,7 +51,7 @@ impl Partners {
         self.next_poll = now.monotonic + POLL_INTERVAL;
         let is_reminder = self.next_reminder <= now.monotonic;
         if is_reminder {
-            self.next_reminder = now.monotonic + REMIND_EVERY;
+            self.next_reminder = now.monotonic + REMIND_INTERVAL;
         }
         let welcomed_upto = self.welcomed_upto;
         let mut known = BTreeSet::new();

@@ -29,11 +29,11 @@ use crate::runtime::workers::job::Job;
 use crate::runtime::workers::worker::{Link, Starting};
 
 /// How often strikes below the threshold are reported.
-const AUTH_FAILURES_EVERY: Duration = Duration::from_millis(500);
+const AUTH_FAILURES_INTERVAL: Duration = Duration::from_millis(500);
 /// How often active and flooded telephone systems are listed.
-const SYSTEMS_EVERY: Duration = Duration::from_secs(5);
+const SYSTEMS_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a filter is tried again that the kernel has refused.
-const FILTER_EVERY: Duration = Duration::from_secs(10);
+const FILTER_INTERVAL: Duration = Duration::from_secs(10);
 /// Frames between two checks of the clock under load.
 const FRAMES_AT_ONCE: u32 = 64;
 /// Orders that wait for the next packet at most; further ones wait in the host.
@@ -102,7 +102,7 @@ impl Sensor {
             clocks: Clocks::start_at(settings.now),
             findings: Vec::new(),
             guest_reports: HeldReports::default(),
-            next_report: AUTH_FAILURES_EVERY,
+            next_report: AUTH_FAILURES_INTERVAL,
             next_systems: Duration::ZERO,
             lost: 0,
             panics: 0,
@@ -174,7 +174,7 @@ impl Sensor {
             self.report_signals(SIGNALS_AT_ONCE)?;
             return Ok(Due::No);
         }
-        self.next_report = now.monotonic + AUTH_FAILURES_EVERY;
+        self.next_report = now.monotonic + AUTH_FAILURES_INTERVAL;
         self.engine.idle(now.wall, &mut self.findings);
         self.report_findings()?;
         self.report_counts(now.wall)?;
@@ -182,7 +182,7 @@ impl Sensor {
             self.host.send(&Report::PauseFastPath(lasts))?;
         }
         if self.next_systems <= now.monotonic {
-            self.next_systems = now.monotonic + SYSTEMS_EVERY;
+            self.next_systems = now.monotonic + SYSTEMS_INTERVAL;
             let (active, flooded) = (self.engine.systems(now.wall), self.engine.flooded(now.wall));
             self.host.send(&Report::Systems { active, flooded })?;
         }
@@ -297,7 +297,7 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         }
         if watched != sensor.watched || (!capture.is_filtered() && next_filter <= sensor.next_report) {
             watched.clone_from(&sensor.watched);
-            next_filter = sensor.next_report + FILTER_EVERY;
+            next_filter = sensor.next_report + FILTER_INTERVAL;
             let set = capture.watch(&watched.ports, watched.has_marks);
             sensor
                 .host

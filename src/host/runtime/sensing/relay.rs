@@ -41,9 +41,9 @@ use crate::runtime::workers::{Worker, Workers};
 const RATE_LIMIT_LASTS: Duration = Duration::from_secs(30);
 /// How often a sensor is started at most, such as while its device is missing. One that has run for
 /// this long is replaced at once.
-const START_EVERY: Duration = Duration::from_secs(5);
+const START_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a new policy is looked for.
-const POLICY_EVERY: Duration = Duration::from_millis(250);
+const POLICY_INTERVAL: Duration = Duration::from_millis(250);
 /// Tables of a sensor that are shown; it has 39.
 const MAX_TABLES: usize = 64;
 /// A device's counters of frames that it had no room for.
@@ -182,7 +182,7 @@ impl Relay {
     fn keep_running(mut self, socket: Option<BorrowedFd<'_>>) {
         let mut subscriber = self.tools.block_feed.subscribe();
         loop {
-            let next = self.tools.host.clocks.now().monotonic + START_EVERY;
+            let next = self.tools.host.clocks.now().monotonic + START_INTERVAL;
             let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
             self.tools.shared.coverage_hints().note_filter(self.number, Ok(()));
             if self.is_stopped() {
@@ -433,7 +433,7 @@ fn inform(
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
-        if let Some(update) = subscriber.next(POLICY_EVERY) {
+        if let Some(update) = subscriber.next(POLICY_INTERVAL) {
             lock(orders).send(&Order::Blocks(update))?;
         }
         if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
@@ -453,7 +453,7 @@ fn forward_guest_reports(
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
-        if let Ok(report) = waiting.recv_timeout(POLICY_EVERY) {
+        if let Ok(report) = waiting.recv_timeout(POLICY_INTERVAL) {
             lock(orders).send(&Order::GuestReport(report))?;
         }
     }

@@ -14,7 +14,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 
 /// How often to count registrations by country.
-const COUNT_EVERY: Duration = Duration::from_secs(5);
+const COUNT_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
@@ -61,7 +61,7 @@ impl BackgroundTask for CountryBlocks {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let (inputs, now) = (self.lookup.inputs(), self.lookup.host.clocks.now().monotonic);
-        let next = Next::OnLogOrAfter(COUNT_EVERY);
+        let next = Next::OnLogOrAfter(COUNT_INTERVAL);
         let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
         if is_new {
             let (lookup, orders) = (Arc::clone(&self.lookup), self.orders.clone());
@@ -85,7 +85,7 @@ impl BackgroundTask for CountryBlocks {
         }
         self.known = inputs;
         if self.next_count <= now {
-            self.next_count = now + COUNT_EVERY;
+            self.next_count = now + COUNT_INTERVAL;
             let lookup = Arc::clone(&self.lookup);
             let _ = tokio::task::spawn_blocking(move || lookup.count()).await; // The next count replaces it.
         }

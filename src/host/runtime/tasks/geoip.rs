@@ -25,9 +25,9 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
-const RETRY_EVERY: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a lasting problem is logged again.
-const REMIND_EVERY: Duration = Duration::from_secs(24 * 3_600);
+const REMIND_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// How long a download may take: 4 MB over a slow line.
 const FETCH_WITHIN: Duration = Duration::from_secs(120);
 /// Placeholder for year and month in a URL.
@@ -77,7 +77,7 @@ impl BackgroundTask for GeoIpTask {
         }
         let now = self.chosen.host.clocks.now().monotonic;
         let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
-        let is_tried = |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_EVERY;
+        let is_tried = |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_INTERVAL;
         if !self.tried.as_ref().is_some_and(is_tried) {
             self.tried = Some((found, now));
             let chosen = Arc::clone(&self.chosen);
@@ -87,8 +87,8 @@ impl BackgroundTask for GeoIpTask {
         if self.reminder.take_if(|due| *due <= now).is_some() && !problem.is_empty() {
             tracing::warn!(problem, "countries");
         }
-        self.reminder.get_or_insert(now + REMIND_EVERY);
-        let next = Next::OnLogOrAfter(RETRY_EVERY);
+        self.reminder.get_or_insert(now + REMIND_INTERVAL);
+        let next = Next::OnLogOrAfter(RETRY_INTERVAL);
         if problem.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, problem) }
     }
 }

@@ -23,7 +23,7 @@ use crate::runtime::sensing::sensor;
 use crate::runtime::storage::disk_space::Space;
 
 /// How often the state is reported.
-const REPORT_EVERY: Duration = Duration::from_millis(200);
+const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(crate) struct StatusReporter {
     pub(crate) host: Arc<HostHandle>,
@@ -43,7 +43,7 @@ pub(crate) struct StatusReporter {
 
 impl BackgroundTask for StatusReporter {
     const NAME: &'static str = "host_status";
-    const PAUSE: Duration = REPORT_EVERY;
+    const PAUSE: Duration = REPORT_INTERVAL;
 
     async fn run_once(&mut self) -> TaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
@@ -53,7 +53,7 @@ impl BackgroundTask for StatusReporter {
             *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared;
             self.host.wake_tasks();
         }
-        TaskOutcome::ok(Next::After(REPORT_EVERY))
+        TaskOutcome::ok(Next::After(REPORT_INTERVAL))
     }
 }
 

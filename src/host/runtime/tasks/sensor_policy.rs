@@ -19,9 +19,9 @@ use crate::runtime::sensing::policy::{Servers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
-const LOCAL_NETWORKS_EVERY: Duration = Duration::from_secs(30);
+const LOCAL_NETWORKS_INTERVAL: Duration = Duration::from_secs(30);
 /// How often the lists of partitions are read for entries that have ended, and for new names.
-const PASSES_EVERY: Duration = Duration::from_secs(5);
+const PASSES_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of the machine's addresses that the sensors know; they search the list.
 const MAX_ADDRESSES: usize = 256;
 /// Maximum number of the allowlist's entries that the sensors know; each new policy copies them.
@@ -63,7 +63,7 @@ impl SensorPolicy {
             let addresses =
                 devices.into_iter().flat_map(|device| device.addresses).take(MAX_ADDRESSES).collect();
             let networks = connected().into_iter().collect();
-            self.local_networks = (LocalNetworks { addresses, networks }, now + LOCAL_NETWORKS_EVERY);
+            self.local_networks = (LocalNetworks { addresses, networks }, now + LOCAL_NETWORKS_INTERVAL);
         }
         self.local_networks.0.clone()
     }
@@ -84,7 +84,7 @@ impl BackgroundTask for SensorPolicy {
                 self.servers = Servers::of(&views.compute, &hosts);
             }
             let now = self.host.clocks.now();
-            let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_EVERY.as_secs());
+            let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_INTERVAL.as_secs());
             if self.passes.1 != age {
                 let rules = projections::plan::partitions::rules(views.owners(), &views.known_sources, now.wall);
                 self.passes = (passes_of(rules), age);

@@ -17,7 +17,7 @@ use crate::runtime::confinement::{self, Calls, Files, Rights};
 /// Its name on the command line.
 pub(crate) const NAME: &str = "launcher";
 /// How often it collects workers that have ended.
-const COLLECT_EVERY: Duration = Duration::from_secs(2);
+const COLLECT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts workers for these jobs until the host closes the socket, and then ends them.
 pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
@@ -27,7 +27,7 @@ pub(crate) fn run(jobs: &[Job]) -> anyhow::Result<()> {
     let hello: Hello = confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
     let mut host = Sender::new(requests.try_clone()?);
     host.send(&hello)?;
-    requests.set_read_timeout(Some(COLLECT_EVERY))?;
+    requests.set_read_timeout(Some(COLLECT_INTERVAL))?;
     // One at most for each job.
     let mut running: BTreeMap<u16, Child> = BTreeMap::new();
     while hello.is_ok() {

@@ -19,7 +19,7 @@ use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 const UNCHECKED: u8 = 90;
 /// While a certificate is not seen in use, the first pause doubles up to the second one.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
-const CHECK_EVERY: Duration = Duration::from_secs(3_600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 /// So many failures in a row are not recorded: the server may still boot.
 const QUIET_FAILURES: u32 = 4;
 const MAX_AT_ONCE: usize = 8;
@@ -49,7 +49,7 @@ impl BackgroundTask for GuestCertificateTask {
             let (is_in_use, problem) =
                 (matches!(result, Ok(true)), result.err().map(|error| one_line(&format!("{error:#}"))));
             let mut pause = if is_in_use {
-                CHECK_EVERY
+                CHECK_INTERVAL
             } else {
                 PAUSES.0.saturating_mul(2_u32.saturating_pow(*misses)).min(PAUSES.1)
             };
