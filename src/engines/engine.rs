@@ -25,7 +25,7 @@ pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The folder and the name under which a virtual server is defined on this host.
 #[derive(Debug, Clone)]
-pub(crate) struct InstanceDir {
+pub(crate) struct ServerDir {
     pub(crate) vps: VpsId,
     /// Holds what the engine writes: configuration, PID file, sockets, logs.
     pub(crate) folder: PathBuf,
@@ -111,25 +111,25 @@ pub(crate) trait VpsEngine: Send + Sync {
     /// Starts a stopped server. The caller has created its bridges. The volume is untrusted input.
     fn start(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem>;
 
     /// Returns a handle to the server if it is running.
-    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>>;
+    fn find(&self, server_dir: &ServerDir) -> Option<Box<dyn Guest>>;
 
     /// Takes a snapshot that shows one instant, even if the server starts or stops meanwhile.
     fn snapshot(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         store: &dyn VolumeStore,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem>;
 
     /// Removes what a stopped server left outside its folder, such as tap interfaces.
-    fn clean_up(&self, place: &InstanceDir);
+    fn clean_up(&self, server_dir: &ServerDir);
 
     /// How long a server may take from its start to its first SIP answer.
     fn boot_limit(&self) -> Duration;

@@ -5,7 +5,7 @@ use engine_protocol::RunConfig;
 use log_format::event::{DEFAULT_PROCESSES, Problem, VpsOption};
 use serde::{Deserialize, Serialize};
 
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::records;
 
@@ -47,11 +47,11 @@ impl Limits {
     }
 
     /// A server's recorded limits; `None` if none are recorded.
-    pub(crate) fn read(place: &InstanceDir) -> Option<Self> {
-        records::read(&place.folder.join(FILE)).ok()?
+    pub(crate) fn read(server_dir: &ServerDir) -> Option<Self> {
+        records::read(&server_dir.folder.join(FILE)).ok()?
     }
 
-    pub(crate) fn write(&self, place: &InstanceDir) -> Result<(), Problem> {
-        records::provide(&place.folder.join(FILE), &serde_json::to_vec(self).failed_to("describe the limits")?)
+    pub(crate) fn write(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        records::provide(&server_dir.folder.join(FILE), &serde_json::to_vec(self).failed_to("describe the limits")?)
     }
 }

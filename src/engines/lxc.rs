@@ -41,7 +41,7 @@ pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
 use crate::card_names::CardNames;
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
+use crate::engine::{Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, VpsEngine};
 use crate::network::netlink::{self, Link};
 use crate::network::sip::private_link;
 use crate::network::{self, announcements, filter, ports};
@@ -59,7 +59,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct Lxc;
 
 struct Container {
-    place: InstanceDir,
+    server_dir: ServerDir,
     monitor: Process,
 }
 
@@ -82,33 +82,33 @@ impl VpsEngine for Lxc {
 
     fn start(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
         let (launch, rootfs) = (check_volume(volume)?, volume.join(ROOTFS));
         let names = CardNames::choose(&crate::guest::former_cards(volume), definition);
-        names.write(&place.folder)?;
+        names.write(&server_dir.folder)?;
         crate::guest::update(volume, definition, &names);
-        seccomp::write(place, volume)?;
+        seccomp::write(server_dir, volume)?;
         let first = FirstProcess::of(&launch)?;
-        let port_lines = filter::lxc_lines(&place.name, definition);
+        let port_lines = filter::lxc_lines(&server_dir.name, definition);
         let config =
-            config::render(&place.name, definition, &names, &first.launch, &config::Machine::probe())
+            config::render(&server_dir.name, definition, &names, &first.launch, &config::Machine::probe())
                 + &config::text_of(
-                    &[first.config_lines, lxcfs::config_lines(), limits::config_lines(place), port_lines]
+                    &[first.config_lines, lxcfs::config_lines(), limits::config_lines(server_dir), port_lines]
                         .concat(),
                 );
         let json = serde_json::to_string(&launch).failed_to("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
             ("config", config),
-            (mounts::FILE, mounts::render(&place.name, &mounts::Machine::probe())),
+            (mounts::FILE, mounts::render(&server_dir.name, &mounts::Machine::probe())),
         ] {
-            records::provide(&place.folder.join(file), text.as_bytes())?;
+            records::provide(&server_dir.folder.join(file), text.as_bytes())?;
         }
-        records::remove(&place.folder.join(live::FILE)).failed_to("remove a file of the last run")?;
-        console::mark_start(&place.folder);
+        records::remove(&server_dir.folder.join(live::FILE)).failed_to("remove a file of the last run")?;
+        console::mark_start(&server_dir.folder);
         let mut command = program::command("unshare");
         if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
             // Without a bridge, the host's end of the veth pair goes into an empty network
@@ -124,31 +124,31 @@ impl VpsEngine for Lxc {
             include_str!("lxc/start.sh"),
             "start",
         ]);
-        command.arg(&place.name).arg(&place.folder).arg(&rootfs).args(&first.arguments);
+        command.arg(&server_dir.name).arg(&server_dir.folder).arg(&rootfs).args(&first.arguments);
         let started = program::run(&mut command, &CallContext::default());
-        Container::find(place).filter(|container| container.init().is_some()).map_or_else(
-            || Err(why_not_running(place, started.err())),
+        Container::find(server_dir).filter(|container| container.init().is_some()).map_or_else(
+            || Err(why_not_running(server_dir, started.err())),
             |container| Ok(Box::new(container) as Box<dyn Guest>),
         )
     }
 
-    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>> {
-        Some(Box::new(Container::find(place)?))
+    fn find(&self, server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
+        Some(Box::new(Container::find(server_dir)?))
     }
 
     fn snapshot(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         store: &dyn VolumeStore,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let container = Container::find(place);
+        let container = Container::find(server_dir);
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
-            return store.snapshot(place.vps, point, None, context);
+            return store.snapshot(server_dir.vps, point, None, context);
         };
         // Several subvolumes show one moment only if nothing writes between their snapshots.
-        let volume = store.volume(place.vps)?;
+        let volume = store.volume(server_dir.vps)?;
         let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
         let listener = audio::Listener::default();
         let has_call = || {
@@ -156,7 +156,7 @@ impl VpsEngine for Lxc {
                 && container.as_ref().and_then(Container::init).is_some_and(|init| listener.hears(&init))
         };
         if has_call() {
-            return store.snapshot(place.vps, point, None, context);
+            return store.snapshot(server_dir.vps, point, None, context);
         }
         // Flush before the freeze: writing cached data takes most of a snapshot's time.
         if let Some(volume) = volume {
@@ -164,14 +164,14 @@ impl VpsEngine for Lxc {
         }
         // A call may have begun during the flush.
         let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
-        store.snapshot_paused(place.vps, point, pause, context)
+        store.snapshot_paused(server_dir.vps, point, pause, context)
     }
 
     /// LXC removes only the cards that it has made. One that was added later would answer for its
     /// addresses until the kernel frees the container's network, while the server starts elsewhere.
-    fn clean_up(&self, place: &InstanceDir) {
+    fn clean_up(&self, server_dir: &ServerDir) {
         let links = netlink::links().unwrap_or_default();
-        for port in filter::PortFiles(&place.folder).ports(&links) {
+        for port in filter::PortFiles(&server_dir.folder).ports(&links) {
             let _may_go_by_itself_meanwhile = ports::remove(port);
         }
     }
@@ -192,36 +192,36 @@ fn check_volume(volume: &Path) -> Result<Launch, Problem> {
 
 /// Brings the name servers, addresses and time zone in a running container's files up to date. The
 /// files keep the name of the last start, as the container's kernel does.
-pub(crate) fn update_files(place: &InstanceDir, volume: &Path, definition: &RunConfig) {
-    let config = fs::read_to_string(place.folder.join("config")).unwrap_or_default();
+pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &RunConfig) {
+    let config = fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
     let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
-    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &CardNames::read(&place.folder));
+    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &CardNames::read(&server_dir.folder));
 }
 
 /// Leaves the monitor of a running container a fiftieth of a processor, which writes about a
 /// megabyte of output a second, or lifts that limit.
-pub(crate) fn slow_down_monitor(place: &InstanceDir, is_slow: bool) {
-    if let Some(Err(error)) = Container::find(place)
+pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
+    if let Some(Err(error)) = Container::find(server_dir)
         .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))
     {
-        tracing::warn!(vps = %place.vps, "cannot limit the rate of a container's output: {error}");
+        tracing::warn!(vps = %server_dir.vps, "cannot limit the rate of a container's output: {error}");
     }
 }
 
-fn why_not_running(place: &InstanceDir, problem: Option<Problem>) -> Problem {
-    match (log::first_error(&place.folder), problem) {
+fn why_not_running(server_dir: &ServerDir, problem: Option<Problem>) -> Problem {
+    match (log::first_error(&server_dir.folder), problem) {
         (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
         (None, Some(problem)) => problem,
         (None, None) => {
-            failed(format!("the container ended at once: {}", console::last_output(&place.folder)))
+            failed(format!("the container ended at once: {}", console::last_output(&server_dir.folder)))
         }
     }
 }
 
 impl Container {
-    fn find(place: &InstanceDir) -> Option<Self> {
-        let monitor = Process::of_file(&place.folder.join("pid"), &place.name, |user| user == 0)?;
-        Some(Self { place: place.clone(), monitor })
+    fn find(server_dir: &ServerDir) -> Option<Self> {
+        let monitor = Process::of_file(&server_dir.folder.join("pid"), &server_dir.name, |user| user == 0)?;
+        Some(Self { server_dir: server_dir.clone(), monitor })
     }
 
     /// The container's first process. A container that reboots gets a new one.
@@ -230,7 +230,7 @@ impl Container {
     }
 
     fn card_names(&self) -> CardNames {
-        CardNames::read(&self.place.folder)
+        CardNames::read(&self.server_dir.folder)
     }
 
     fn cgroups(&self) -> Option<Cgroups<'_>> {
@@ -242,7 +242,7 @@ impl Container {
     }
 
     fn stop_signal(&self, init: &Process) -> i32 {
-        let launch = Launch::read(&self.place.folder).ok();
+        let launch = Launch::read(&self.server_dir.folder).ok();
         let by_name = || launch::usual_stop_signal(&init.stat().map(|stat| stat.name).unwrap_or_default());
         launch.and_then(|launch| launch.stop_signal).unwrap_or_else(by_name)
     }

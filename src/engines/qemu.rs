@@ -54,7 +54,7 @@ use self::processor::Accelerator;
 use self::qmp::Qmp;
 use crate::context::CallContext;
 use crate::engine::{
-    Guest, InstanceDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
+    Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, VpsEngine,
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -81,7 +81,7 @@ const QUIT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct Qemu;
 
 struct Machine {
-    place: InstanceDir,
+    server_dir: ServerDir,
     process: Process,
 }
 
@@ -109,38 +109,38 @@ impl VpsEngine for Qemu {
 
     fn start(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         definition: &RunConfig,
         volume: &Path,
     ) -> Result<Box<dyn Guest>, Problem> {
-        launch(place, definition, volume, None)
+        launch(server_dir, definition, volume, None)
     }
 
-    fn find(&self, place: &InstanceDir) -> Option<Box<dyn Guest>> {
-        Some(Box::new(Machine::find(place)?))
+    fn find(&self, server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
+        Some(Box::new(Machine::find(server_dir)?))
     }
 
     fn snapshot(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         store: &dyn VolumeStore,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let volume = store.volume(place.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
+        let volume = store.volume(server_dir.vps)?.ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
-        Machine::find(place).inspect(|machine| machine.recover());
-        identity::note(place, &volume)?;
-        let mut copy_disk = |order: &DiskOrder<'_>| copy::disk(place, &volume.join(DISK), order, context);
-        store.snapshot(place.vps, point, Some(&mut copy_disk), context)
+        Machine::find(server_dir).inspect(|machine| machine.recover());
+        identity::note(server_dir, &volume)?;
+        let mut copy_disk = |order: &DiskOrder<'_>| copy::disk(server_dir, &volume.join(DISK), order, context);
+        store.snapshot(server_dir.vps, point, Some(&mut copy_disk), context)
     }
 
-    fn clean_up(&self, place: &InstanceDir) {
-        if std::fs::remove_file(place.folder.join("tap")).is_ok() {
+    fn clean_up(&self, server_dir: &ServerDir) {
+        if std::fs::remove_file(server_dir.folder.join("tap")).is_ok() {
             let links = netlink::links().unwrap_or_default();
-            ports_among(place, &links).into_iter().for_each(|port| drop(ports::remove(port)));
+            ports_among(server_dir, &links).into_iter().for_each(|port| drop(ports::remove(port)));
         }
-        jail::cgroup(place).remove();
+        jail::cgroup(server_dir).remove();
     }
 
     fn boot_limit(&self) -> Duration {
@@ -150,31 +150,31 @@ impl VpsEngine for Qemu {
 
 /// Starts QEMU. With the hardware of a running machine, it waits for that machine to arrive.
 pub(crate) fn launch(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     definition: &RunConfig,
     volume: &Path,
     arriving: Option<&Hardware>,
 ) -> Result<Box<dyn Guest>, Problem> {
-    let _no_reader = reader::end(place)?;
+    let _no_reader = reader::end(server_dir)?;
     let accelerator = Accelerator::of(definition)?;
     let (build, memory) = match arriving {
         Some(hardware) => (Build::for_arrival(hardware, accelerator)?, definition.memory_bytes),
         None => (
-            Build::for_start(place, definition, volume, accelerator)?,
+            Build::for_start(server_dir, definition, volume, accelerator)?,
             memory_bytes(definition, accelerator)?,
         ),
     };
     let has_kernel = image::check(volume)?;
     // This also removes the cgroup, whose weights a restore test may have lowered.
-    Qemu.clean_up(place);
-    let mut command = jailed_command(place, definition)?;
+    Qemu.clean_up(server_dir);
+    let mut command = jailed_command(server_dir, definition)?;
     command.args(["-accel", accelerator.name(), "-cpu", &build.cpu_argument(accelerator)]);
-    add_devices(&mut command, place, definition, volume, &build)?;
+    add_devices(&mut command, server_dir, definition, volume, &build)?;
     if has_kernel {
         command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
         command.args(["-append", &kernel_command_line(definition)]);
     }
-    let identity = Identity::of(place, volume)?;
+    let identity = Identity::of(server_dir, volume)?;
     command.args([
         "-m",
         &format!("{}k", memory >> 10),
@@ -190,50 +190,50 @@ pub(crate) fn launch(
     // A guest names its cards by their slots, so later devices follow them or have slots of their own.
     command
         .args(uefi::arguments(volume, definition)?)
-        .args(cloud_init::arguments(place, volume, definition, &identity)?);
+        .args(cloud_init::arguments(server_dir, volume, definition, &identity)?);
     command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
     command.args(screen::TABLET.iter().filter(|_| build.devices.has_tablet));
-    agent::forget(place);
-    hardware::record(place, definition, &build)?;
-    crate::console::mark_start(&place.folder);
+    agent::forget(server_dir);
+    hardware::record(server_dir, definition, &build)?;
+    crate::console::mark_start(&server_dir.folder);
     let bridges = || {
-        definition.cards().filter_map(|card| Some((card.number, card.bridge.as_deref()?))).zip(taps(place))
+        definition.cards().filter_map(|card| Some((card.number, card.bridge.as_deref()?))).zip(taps(server_dir))
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
-    let made = bridges().try_for_each(|((number, bridge), tap)| make_port(place, number, &tap, bridge));
-    made.and_then(|()| run(&mut command, place, volume, arriving.is_some()))
-        .inspect_err(|_| Qemu.clean_up(place))?;
+    let made = bridges().try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
+    made.and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
+        .inspect_err(|_| Qemu.clean_up(server_dir))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
         with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
     });
-    Qemu.find(place).ok_or_else(|| failed("QEMU ended at once"))
+    Qemu.find(server_dir).ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Runs QEMU. On Ceph the guest begins only once another host could fence it.
-fn run(command: &mut Command, place: &InstanceDir, volume: &Path, is_arriving: bool) -> Result<(), Problem> {
+fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving: bool) -> Result<(), Problem> {
     let start = |command| program::run(command, &CallContext::default()).map(drop);
     let Some(disk) = CephDisk::of(volume)? else { return start(command) };
     let opened = disk.open(image::disk_bytes(&volume.join(DISK))?, || start(command.arg("-S")));
-    let Some(machine) = Machine::find(place) else { return opened };
-    let go_on = || Qmp::connect(&place.folder, jobs::TIMEOUT)?.ask("cont", json!({})).map(drop);
+    let Some(machine) = Machine::find(server_dir) else { return opened };
+    let go_on = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT)?.ask("cont", json!({})).map(drop);
     opened.and_then(|()| if is_arriving { Ok(()) } else { go_on() }).inspect_err(|_| drop(machine.kill()))
 }
 
 /// The names of the tap interfaces for all network cards that a machine can have.
-fn taps(place: &InstanceDir) -> impl Iterator<Item = String> {
-    (0..VpsSpec::MAX_NICS).map(|card| ports::tap_name(&place.name, card))
+fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
+    (0..VpsSpec::MAX_NICS).map(|card| ports::tap_name(&server_dir.name, card))
 }
 
-fn ports_among<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
-    taps(place).filter_map(|tap| ports::named(links, &tap)).collect()
+fn ports_among<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
+    taps(server_dir).filter_map(|tap| ports::named(links, &tap)).collect()
 }
 
-fn make_port(place: &InstanceDir, number: u8, tap: &str, bridge: &str) -> Result<(), Problem> {
-    std::fs::write(place.folder.join("tap"), "").failed_to("note the machine's card")?;
+fn make_port(server_dir: &ServerDir, number: u8, tap: &str, bridge: &str) -> Result<(), Problem> {
+    std::fs::write(server_dir.folder.join("tap"), "").failed_to("note the machine's card")?;
     network::ip(&format!("tuntap add dev {tap} mode tap"))?;
-    with_port(tap, |links, port| PortFiles(&place.folder).attach(number, links, port, bridge))
+    with_port(tap, |links, port| PortFiles(&server_dir.folder).attach(number, links, port, bridge))
 }
 
 fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>) -> Result<(), Problem> {
@@ -243,20 +243,20 @@ fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>
 }
 
 /// QEMU in the machine's cgroup. A machine that is on no bridge gets a network of its own.
-fn jailed_command(place: &InstanceDir, definition: &RunConfig) -> Result<Command, Problem> {
-    let [shell, join @ ..] = jail::provide_cgroup(place).prefix();
+fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Command, Problem> {
+    let [shell, join @ ..] = jail::provide_cgroup(server_dir).prefix();
     let mut command = program::command(shell);
-    command.args(join).current_dir(&place.folder);
+    command.args(join).current_dir(&server_dir.folder);
     if definition.card.as_ref().is_some_and(|card| card.bridge.is_none()) {
         command.args(["unshare", "--net"]);
     }
-    command.arg(PROGRAM).args(basic_arguments(place)).args(jail::arguments(place, &help()?)?);
+    command.arg(PROGRAM).args(basic_arguments(server_dir)).args(jail::arguments(server_dir, &help()?)?);
     Ok(command)
 }
 
 fn add_devices(
     command: &mut Command,
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     definition: &RunConfig,
     volume: &Path,
     build: &Build,
@@ -281,7 +281,7 @@ fn add_devices(
         command.args(["-smp", &count.to_string()]);
     }
     let vhost = if build.devices.has_vhost { "on" } else { "off" };
-    for (NicConfig { number, mac, .. }, tap) in definition.cards().zip(taps(place)) {
+    for (NicConfig { number, mac, .. }, tap) in definition.cards().zip(taps(server_dir)) {
         command.args([
             "-netdev",
             &format!("tap,id=net{number},ifname={tap},script=no,downscript=no,vhost={vhost}"),
@@ -295,11 +295,11 @@ fn add_devices(
 }
 
 /// The arguments of a QEMU that [`Machine::find`] finds.
-fn basic_arguments(place: &InstanceDir) -> Vec<OsString> {
+fn basic_arguments(server_dir: &ServerDir) -> Vec<OsString> {
     let plain =
-        ["-name", &place.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
+        ["-name", &server_dir.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
     let mut arguments = Vec::from_iter(plain.map(OsString::from));
-    arguments.extend(["-daemonize".into(), "-pidfile".into(), place.folder.join(PID_FILE).into()]);
+    arguments.extend(["-daemonize".into(), "-pidfile".into(), server_dir.folder.join(PID_FILE).into()]);
     arguments.extend(qmp_arguments(qmp::SOCKET).map(OsString::from));
     arguments
 }
@@ -356,9 +356,9 @@ fn kernel_command_line(definition: &RunConfig) -> String {
 }
 
 impl Machine {
-    fn find(place: &InstanceDir) -> Option<Self> {
-        let process = Process::of_file(&place.folder.join(PID_FILE), &place.name, jail::is_owner)?;
-        Some(Self { place: place.clone(), process })
+    fn find(server_dir: &ServerDir) -> Option<Self> {
+        let process = Process::of_file(&server_dir.folder.join(PID_FILE), &server_dir.name, jail::is_owner)?;
+        Some(Self { server_dir: server_dir.clone(), process })
     }
 
     fn connect(&self) -> Result<Qmp, Problem> {
@@ -366,7 +366,7 @@ impl Machine {
         if self.process.has_ended() {
             return Err(failed("the machine has ended"));
         }
-        Qmp::connect(&self.place.folder, SHORT_QMP_TIMEOUT)
+        Qmp::connect(&self.server_dir.folder, SHORT_QMP_TIMEOUT)
     }
 
     fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
@@ -419,7 +419,7 @@ impl Guest for Machine {
         if self.has_ended() {
             return Err(failed("the machine has ended"));
         }
-        Ok(ports_among(&self.place, links))
+        Ok(ports_among(&self.server_dir, links))
     }
 
     fn has_live_changes(&self, definition: &RunConfig) -> bool {
@@ -431,7 +431,7 @@ impl Guest for Machine {
     }
 
     fn resume(&self) -> Result<(), Problem> {
-        if migration::is_held(&self.place) {
+        if migration::is_held(&self.server_dir) {
             return Err(failed(
                 "the machine stays paused, since a live move may have started it on another host",
             ));
@@ -463,7 +463,7 @@ impl Guest for Machine {
     }
 
     fn shut_down(&self, grace: Duration) -> bool {
-        if migration::is_held(&self.place) {
+        if migration::is_held(&self.server_dir) {
             return false;
         }
         let start = Instant::now();
@@ -488,7 +488,7 @@ impl Guest for Machine {
     }
 
     fn open_isolated_network(&self, card: &NicConfig) -> Result<OwnedFd, Problem> {
-        let tap = ports::tap_name(&self.place.name, 0);
+        let tap = ports::tap_name(&self.server_dir.name, 0);
         self.process.in_network(|| private_link::open_isolated(&tap, card))?;
         self.process.network().map(OwnedFd::from).failed_to("find the machine's network")
     }
@@ -506,11 +506,11 @@ impl Guest for Machine {
     }
 
     fn pressure(&self) -> Option<ResourcePressure> {
-        Some(pressure::of_machine(&jail::cgroup(&self.place)))
+        Some(pressure::of_machine(&jail::cgroup(&self.server_dir)))
     }
 
     fn lower_priority(&self) {
-        background::lower_weights(&jail::cgroup(&self.place));
+        background::lower_weights(&jail::cgroup(&self.server_dir));
         // The nice value counts where there is no cgroup.
         let threads = std::fs::read_dir(self.process.path("task")).into_iter().flatten().flatten();
         let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
@@ -529,7 +529,7 @@ impl Guest for Machine {
         let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
         if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {
-            tracing::warn!(vps = %self.place.vps, "cannot finish what an earlier service began: {problem}");
+            tracing::warn!(vps = %self.server_dir.vps, "cannot finish what an earlier service began: {problem}");
         }
     }
 }

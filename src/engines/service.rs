@@ -95,7 +95,7 @@ use self::shares::Shares;
 use self::shutdown::Shutdown;
 use self::usage::Meters;
 use self::liveness::PoolChecks;
-use crate::engine::{Guest, InstanceDir, VpsEngine};
+use crate::engine::{Guest, ServerDir, VpsEngine};
 use crate::folder;
 use crate::lxc::Lxc;
 use crate::network::dhcp;
@@ -132,7 +132,7 @@ pub enum Lifetime {
 }
 
 pub(crate) struct Service {
-    places: InstanceDirs,
+    server_dirs: ServerDirs,
     user: User,
     pools: Pools,
     fences: Fences,
@@ -170,7 +170,7 @@ pub(crate) struct Service {
 
 /// The folders and names of the servers that this service manages.
 #[derive(Clone)]
-struct InstanceDirs {
+struct ServerDirs {
     directory: PathBuf,
     /// A hash of the service's folder. It keeps server names unique among the machine's services.
     tag: String,
@@ -200,24 +200,24 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     let pulse = Pulse::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
-    let (places, leases) = (InstanceDirs::new(&directory), Arc::new(Leases::open(&directory)?));
-    let runs = Arc::new(Runs::open(&places)?);
+    let (server_dirs, leases) = (ServerDirs::new(&directory), Arc::new(Leases::open(&directory)?));
+    let runs = Arc::new(Runs::open(&server_dirs)?);
     // Start the lease watchdog first, since pools can take long to open.
-    watchdog::start(places.clone(), Arc::clone(&leases), Arc::clone(&runs))?;
-    places.recover();
+    watchdog::start(server_dirs.clone(), Arc::clone(&leases), Arc::clone(&runs))?;
+    server_dirs.recover();
     let service = Arc::new(Service {
-        nat: Nat::new(&directory, &places.tag),
-        guard: GuardTables::open(&directory, &places.tag),
-        router: Router::open(&places),
-        filters: Filters::new(&places),
+        nat: Nat::new(&directory, &server_dirs.tag),
+        guard: GuardTables::open(&directory, &server_dirs.tag),
+        router: Router::open(&server_dirs),
+        filters: Filters::new(&server_dirs),
         floods: Floods::open()?,
-        deadlines: Deadlines::new(&places, &leases)?,
+        deadlines: Deadlines::new(&server_dirs, &leases)?,
         fence_agent: fencing::FenceAgent::open(&directory)?,
         announcer: announcer::Announcer::default(),
         alone: alone::Alone::open(&directory),
         renewals: Renewals::default(),
         shutdown: Shutdown::open(&directory)?,
-        places,
+        server_dirs,
         user,
         fences: Fences::new(directory.join(folder::FENCES)),
         leases,
@@ -285,27 +285,27 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     }
     let directory = folder::prepare(directory, User::ROOT)?;
     let _lock = folder::take_over(&directory)?;
-    let (places, leases) = (InstanceDirs::new(&directory), Leases::open(&directory).ok());
-    places.recover();
-    let stop = |place: &InstanceDir| {
+    let (server_dirs, leases) = (ServerDirs::new(&directory), Leases::open(&directory).ok());
+    server_dirs.recover();
+    let stop = |server_dir: &ServerDir| {
         let grace =
-            leases.as_ref().and_then(|leases| leases.grace(place.vps)).unwrap_or(DEFAULT_GRACE_PERIOD);
-        runs::remove_record(place);
-        let stopped = guest(place).map(|guest| guest.stop(grace)).transpose();
-        clean_up(place);
+            leases.as_ref().and_then(|leases| leases.grace(server_dir.vps)).unwrap_or(DEFAULT_GRACE_PERIOD);
+        runs::remove_record(server_dir);
+        let stopped = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
+        clean_up(server_dir);
         stopped.map(drop)
     };
-    let all = places.all();
+    let all = server_dirs.all();
     let stopped: Result<(), Problem> = thread::scope(|scope| {
-        let stops: Vec<_> = all.iter().map(|place| scope.spawn(|| stop(place))).collect();
+        let stops: Vec<_> = all.iter().map(|server_dir| scope.spawn(|| stop(server_dir))).collect();
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
     let stopped = stopped.and(Pools::disconnect_images(&directory)).and(crate::fence_agent::end(&directory));
     // Remove NAT last, since a telephone system signs off from its carrier while it stops.
-    let nat_removed = Nat::new(&directory, &places.tag).remove().and(Router::open(&places).remove());
+    let nat_removed = Nat::new(&directory, &server_dirs.tag).remove().and(Router::open(&server_dirs).remove());
     // A server that could not be stopped keeps its filter.
-    let stopped = stopped.and_then(|()| GuardTables::open(&directory, &places.tag).remove());
-    stopped.and_then(|()| Filters::new(&places).remove()).and(nat_removed).and(places.serve_dhcp())
+    let stopped = stopped.and_then(|()| GuardTables::open(&directory, &server_dirs.tag).remove());
+    stopped.and_then(|()| Filters::new(&server_dirs).remove()).and(nat_removed).and(server_dirs.serve_dhcp())
 }
 
 impl Service {
@@ -339,7 +339,7 @@ impl Service {
             activity.connections <= self.sessions.sip_report_count()
                 && activity.last.elapsed() >= IDLE_TIMEOUT
         };
-        is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.places.of(vps)).is_some())
+        is_quiet && !self.leases.all().into_iter().any(|vps| guest(&self.server_dirs.of(vps)).is_some())
     }
 
     fn watch_networks(self: &Arc<Self>) {
@@ -350,7 +350,7 @@ impl Service {
             if let Err(problem) = self.nat.repair() {
                 tracing::warn!("cannot restore the rules for NAT: {problem}");
             }
-            if let Err(problem) = self.places.serve_dhcp() {
+            if let Err(problem) = self.server_dirs.serve_dhcp() {
                 tracing::debug!("cannot serve DHCP: {problem}");
             }
             thread::sleep(NAT_CHECK_INTERVAL);
@@ -366,7 +366,7 @@ impl Service {
     }
 }
 
-impl InstanceDirs {
+impl ServerDirs {
     fn new(directory: &Path) -> Self {
         let hash = ring::digest::digest(&ring::digest::SHA256, directory.as_os_str().as_encoded_bytes());
         Self {
@@ -375,12 +375,12 @@ impl InstanceDirs {
         }
     }
 
-    fn of(&self, vps: VpsId) -> InstanceDir {
+    fn of(&self, vps: VpsId) -> ServerDir {
         let folder = self.directory.join(folder::SERVERS).join(vps.to_string());
-        InstanceDir { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
+        ServerDir { vps, folder, name: format!("palisade-{}-{vps}", self.tag) }
     }
 
-    fn all(&self) -> Vec<InstanceDir> {
+    fn all(&self) -> Vec<ServerDir> {
         let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
         let ids: BTreeSet<_> =
             entries.filter_map(|entry| VpsId::parse(entry.file_name().to_str()?)).collect();
@@ -394,25 +394,25 @@ impl InstanceDirs {
 
     /// Call it when a server has started or ended. Most machines know their address without DHCP,
     /// so a failure keeps none from running.
-    fn update_dhcp(&self, place: &InstanceDir) {
-        if qemu::hardware::is_recorded(place)
+    fn update_dhcp(&self, server_dir: &ServerDir) {
+        if qemu::hardware::is_recorded(server_dir)
             && let Err(problem) = self.serve_dhcp()
         {
-            tracing::warn!(vps = %place.vps, "cannot serve DHCP: {problem}");
+            tracing::warn!(vps = %server_dir.vps, "cannot serve DHCP: {problem}");
         }
     }
 
     /// Cleans up after the requests that were running when an earlier service was killed.
     fn recover(&self) {
-        for place in self.all() {
-            qemu::reader::recover(&place);
-            let Some(guest) = guest(&place) else { continue };
+        for server_dir in self.all() {
+            qemu::reader::recover(&server_dir);
+            let Some(guest) = guest(&server_dir) else { continue };
             guest.recover();
-            health::recover(&place);
-            if test_boot::is_test_boot(&place)
+            health::recover(&server_dir);
+            if test_boot::is_test_boot(&server_dir)
                 && let Err(problem) = guest.kill()
             {
-                tracing::warn!(vps = %place.vps, "cannot end a trial: {problem}");
+                tracing::warn!(vps = %server_dir.vps, "cannot end a trial: {problem}");
             }
         }
     }
@@ -425,12 +425,12 @@ fn engine(kind: EngineKind) -> &'static dyn VpsEngine {
     }
 }
 
-fn guest(place: &InstanceDir) -> Option<Box<dyn Guest>> {
-    ENGINES.iter().find_map(|(_, engine)| engine.find(place))
+fn guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
+    ENGINES.iter().find_map(|(_, engine)| engine.find(server_dir))
 }
 
-fn clean_up(place: &InstanceDir) {
-    ENGINES.iter().for_each(|(_, engine)| engine.clean_up(place));
+fn clean_up(server_dir: &ServerDir) {
+    ENGINES.iter().for_each(|(_, engine)| engine.clean_up(server_dir));
 }
 
 fn spawn_background(

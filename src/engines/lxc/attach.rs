@@ -25,7 +25,7 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use super::Container;
 use super::hang_up::{self, OWNER_VARIABLE};
 use super::invocation::Invocation;
-use crate::engine::{FIRST_ID, InstanceDir};
+use crate::engine::{FIRST_ID, ServerDir};
 use crate::problem::{IoContext, failed, quoted};
 use crate::process::Process;
 use crate::volume::files::GuestFiles;
@@ -70,8 +70,8 @@ pub(crate) struct Ending {
 impl RunningContainer {
     /// Finds a running container. Fails while LXC sets the container up, also after a reboot from
     /// inside: until then, the root folder of the first process is still the host's.
-    pub(crate) fn find(place: &InstanceDir) -> Result<Option<Self>, Problem> {
-        let Some(container) = Container::find(place) else { return Ok(None) };
+    pub(crate) fn find(server_dir: &ServerDir) -> Result<Option<Self>, Problem> {
+        let Some(container) = Container::find(server_dir) else { return Ok(None) };
         let init = container.init().filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec));
         let init = init.ok_or_else(|| failed("the server is starting or stopping; try again in a moment"))?;
         Ok(Some(Self { container, init }))
@@ -86,7 +86,7 @@ impl RunningContainer {
         let log = File::from(memfd_create("attach", MemfdFlags::CLOEXEC).failed_to("make a log for LXC")?);
         let Self { container, .. } = self;
         let mut command = shell_without_inherited_state();
-        command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.place.name);
+        command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.server_dir.name);
         command.args(program::without_oom_protection());
         // `setsid` keeps the command away from any terminal that the service has.
         command.arg("setsid");
@@ -109,7 +109,7 @@ impl RunningContainer {
         command.args(["lxc-attach", "--lxcpath=/run/vps", "--clear-env", "--quiet", "--logpriority=ERROR"]);
         command.args([
             format!("--logfile={}", path_for_child(&records::path_of(&log))),
-            format!("--name={}", container.place.name),
+            format!("--name={}", container.server_dir.name),
             format!("--uid={}", invocation.uid),
             format!("--gid={}", invocation.gid),
         ]);
@@ -220,7 +220,7 @@ impl Attached {
             return;
         }
         if let Some(lxc_attach) = Process::open(self.lxc_attach.id()) {
-            hang_up::end_command(&self.container.place, &lxc_attach, grace);
+            hang_up::end_command(&self.container.server_dir, &lxc_attach, grace);
         }
         let _ended = self.lxc_attach.kill().and_then(|()| self.lxc_attach.wait());
     }

@@ -16,7 +16,7 @@ use rustix::fs::{Mode, OFlags};
 
 use super::Container;
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, quoted};
 use crate::records;
 use crate::volume::ROOTFS;
@@ -42,17 +42,17 @@ const CLOCK_TICK: Duration = Duration::from_millis(10);
 const MAX_DEPTH: usize = 128;
 
 pub(crate) struct Watch {
-    place: InstanceDir,
+    server_dir: ServerDir,
     /// Since 1970.
     began_at: Duration,
     services: BTreeSet<u32>,
 }
 
 impl Watch {
-    pub(crate) fn begin(place: InstanceDir) -> Result<Self, Problem> {
-        let services = services_of(&place).ok_or_else(|| failed("the server does not run"))?;
+    pub(crate) fn begin(server_dir: ServerDir) -> Result<Self, Problem> {
+        let services = services_of(&server_dir).ok_or_else(|| failed("the server does not run"))?;
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        Ok(Self { place, began_at: now.saturating_sub(CLOCK_TICK), services })
+        Ok(Self { server_dir, began_at: now.saturating_sub(CLOCK_TICK), services })
     }
 
     /// Says what has changed since the watch began; `None`: nothing.
@@ -61,7 +61,7 @@ impl Watch {
         volume: &Path,
         context: &CallContext,
     ) -> Result<Option<String>, Problem> {
-        if services_of(&self.place).as_ref() != Some(&self.services) {
+        if services_of(&self.server_dir).as_ref() != Some(&self.services) {
             return Ok(Some("a service has started or ended".to_owned()));
         }
         let changed = changed_file(&volume.join(ROOTFS), Path::new(""), self.began_at, context);
@@ -72,8 +72,8 @@ impl Watch {
 }
 
 /// The ids of a container's first process and of its children, which all daemons are.
-fn services_of(place: &InstanceDir) -> Option<BTreeSet<u32>> {
-    let init = Container::find(place)?.init()?;
+fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
+    let init = Container::find(server_dir)?.init()?;
     let children = init.children().into_iter().filter(|child| !child.has_ended());
     Some(children.map(|child| child.id()).chain([init.id()]).collect())
 }
@@ -81,7 +81,7 @@ fn services_of(place: &InstanceDir) -> Option<BTreeSet<u32>> {
 /// The first file at or below `place` whose inode has changed since a time. No program can set that
 /// time back, and a removal changes its folder. `path` is the place's name in the container.
 fn changed_file(
-    place: &Path,
+    server_dir: &Path,
     path: &Path,
     since: Duration,
     context: &CallContext,
@@ -90,7 +90,7 @@ fn changed_file(
         return Ok(None);
     }
     context.check().map_err(io::Error::other)?;
-    let state = fs::symlink_metadata(place)?;
+    let state = fs::symlink_metadata(server_dir)?;
     let seconds = Duration::from_secs(state.ctime().try_into().unwrap_or_default());
     let changed_at = seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
     if since <= changed_at || MAX_DEPTH < path.components().count() {
@@ -101,7 +101,7 @@ fn changed_file(
     }
     // The guest may put a link in the folder's place meanwhile.
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let folder: OwnedFd = rustix::fs::open(place, flags, Mode::empty())?;
+    let folder: OwnedFd = rustix::fs::open(server_dir, flags, Mode::empty())?;
     for entry in fs::read_dir(records::path_of(&folder))? {
         let entry = entry?;
         if let Some(changed) = changed_file(&entry.path(), &path.join(entry.file_name()), since, context)? {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::process::{Process, Stat};
 
 /// The variable that marks an `lxc-attach` as the service's. Its value is the container's name.
@@ -32,9 +32,9 @@ struct CommandProcesses {
 }
 
 /// Sends `SIGHUP` to the processes of a command, and after `grace` kills them and `lxc-attach`.
-pub(super) fn end_command(place: &InstanceDir, lxc_attach: &Process, grace: Duration) {
+pub(super) fn end_command(server_dir: &ServerDir, lxc_attach: &Process, grace: Duration) {
     let mut processes = CommandProcesses {
-        cgroup: format!("/lxc.payload.{}", place.name),
+        cgroup: format!("/lxc.payload.{}", server_dir.name),
         ids_and_start_times: lxc_attach
             .stat()
             .map(|stat| (lxc_attach.id(), stat.started_ticks))
@@ -79,13 +79,13 @@ impl AbandonedCommand {
         all_pids().filter_map(Process::open).filter(is_lxc_attach).filter_map(abandoned).collect()
     }
 
-    pub(crate) fn runs_in(&self, place: &InstanceDir) -> bool {
-        self.container_name == place.name
+    pub(crate) fn runs_in(&self, server_dir: &ServerDir) -> bool {
+        self.container_name == server_dir.name
     }
 
-    pub(crate) fn end(&self, place: &InstanceDir) {
+    pub(crate) fn end(&self, server_dir: &ServerDir) {
         if !self.lxc_attach.has_ended() {
-            end_command(place, &self.lxc_attach, HANG_UP_GRACE);
+            end_command(server_dir, &self.lxc_attach, HANG_UP_GRACE);
         }
     }
 }

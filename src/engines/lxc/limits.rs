@@ -15,7 +15,7 @@ use log_format::event::Problem;
 use super::Container;
 use super::cgroup::Cgroups;
 use crate::cgroups::{MOUNT, find_controller, set_if_present};
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::limits::Limits;
 use crate::problem::{IoContext, failed};
 use crate::records::held;
@@ -50,8 +50,8 @@ struct Cgroup {
 /// The lines of LXC's configuration that set the recorded limits before the guest's first process
 /// runs, also at a reboot from inside. LXC fails at a file that the kernel lacks, so a limit is
 /// left to [`apply`] unless its file is known to exist.
-pub(super) fn config_lines(place: &InstanceDir) -> Vec<String> {
-    let Some(limits) = Limits::read(place) else { return Vec::new() };
+pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
+    let Some(limits) = Limits::read(server_dir) else { return Vec::new() };
     let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let [pids, memory, blkio] = ["pids", "memory", "blkio"]
         .map(|controller| find_controller(&membership, controller).map(|(hierarchy, _)| hierarchy));
@@ -96,23 +96,23 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
 }
 
 /// The processes and threads of a running container, with their limit.
-pub(crate) fn processes(place: &InstanceDir) -> Option<LimitUsage> {
-    let container = Container::find(place)?;
+pub(crate) fn processes(server_dir: &ServerDir) -> Option<LimitUsage> {
+    let container = Container::find(server_dir)?;
     let pids = Cgroup::of(&container.cgroups()?, "pids").ok()?;
     Some(LimitUsage { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
 }
 
 /// Gives a running container its recorded limits.
-pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
-    let Some(limits) = Limits::read(place) else { return Ok(()) };
-    let container = Container::find(place);
+pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
+    let Some(limits) = Limits::read(server_dir) else { return Ok(()) };
+    let container = Container::find(server_dir);
     let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else { return Ok(()) };
     let (pids, memory) = (Cgroup::of(&cgroups, "pids")?, Cgroup::of(&cgroups, "memory")?);
     let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
     let protected = limits.memory_bytes / PROTECTED_MEMORY_DIVISOR;
     set_if_present(&memory.folder.join("memory.low"), &protected.to_string());
     let io = Cgroup::of(&cgroups, "blkio").and_then(|blkio| blkio.limit_io(&limits));
-    processes.and(memory.limit_memory(place, &limits)).and(io)
+    processes.and(memory.limit_memory(server_dir, &limits)).and(io)
 }
 
 impl Cgroup {
@@ -163,20 +163,20 @@ impl Cgroup {
 
     /// Sets the limits for memory and swap. They wait for the next boot if the guest would have
     /// less than a quarter more than it uses, since the kernel would soon kill its processes.
-    fn limit_memory(&self, place: &InstanceDir, limits: &Limits) -> Result<(), Problem> {
+    fn limit_memory(&self, server_dir: &ServerDir, limits: &Limits) -> Result<(), Problem> {
         let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
         let ((used, swapped), present) = (self.memory_and_swap_use(), self.memory_limit());
         // What exceeds the new limit for swap would have to fit into the memory.
         let returning = swapped.saturating_sub(limits.swap_bytes);
         if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)
         {
-            tracing::warn!(vps = %place.vps, "the lower limits for memory and swap apply at the next start");
+            tracing::warn!(vps = %server_dir.vps, "the lower limits for memory and swap apply at the next start");
             return Ok(());
         }
         let memory = (self.memory_file(), limits.memory_bytes.to_string());
         let swap = swap_setting(limits.memory_bytes, limits.swap_bytes, self.is_v1);
         if !self.folder.join(swap.0).exists() {
-            tracing::info!(vps = %place.vps, "this kernel does not count swap, so it is not limited");
+            tracing::info!(vps = %server_dir.vps, "this kernel does not count swap, so it is not limited");
             return self.write(&memory);
         }
         // In version 1 the sum may never be below the memory, which decides the order.

@@ -53,15 +53,15 @@ impl Container {
             return Ok(());
         };
         let unchanged = AppliedChange { init: init.id(), is_done: true, given };
-        records::replace_without_sync(&self.place.folder.join(FILE), &unchanged)
+        records::replace_without_sync(&self.server_dir.folder.join(FILE), &unchanged)
     }
 
     fn last_change(&self) -> Option<AppliedChange> {
-        records::read(&self.place.folder.join(FILE)).ok()?
+        records::read(&self.server_dir.folder.join(FILE)).ok()?
     }
 
     fn current_settings(&self) -> Option<LiveSettings> {
-        let at_start = || Some(LiveSettings::of(&fs::read_to_string(self.place.folder.join("config")).ok()?));
+        let at_start = || Some(LiveSettings::of(&fs::read_to_string(self.server_dir.folder.join("config")).ok()?));
         self.last_change().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
     }
 
@@ -72,7 +72,7 @@ impl Container {
             (self.init().ok_or_else(ended)?, LiveSettings::from_definition(definition, &self.card_names()));
         let note = |given: &LiveSettings, is_done| {
             let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
-            records::replace_without_sync(&self.place.folder.join(FILE), &changed)
+            records::replace_without_sync(&self.server_dir.folder.join(FILE), &changed)
         };
         let mut then = self.current_settings().unwrap_or_default();
         then.cards = self.replace_cards(&init, then.cards, definition)?;
@@ -130,7 +130,7 @@ impl Container {
     ) -> Result<Vec<Card>, Problem> {
         let links = || netlink::links().failed_to("list the host's interfaces");
         let before = links()?;
-        let (found, files) = (self.ports(&before)?, PortFiles(&self.place.folder));
+        let (found, files) = (self.ports(&before)?, PortFiles(&self.server_dir.folder));
         // The guest can move a card into another namespace. Its port would lose its filter to the
         // card's new port.
         let mut moved = files.ports(&before);

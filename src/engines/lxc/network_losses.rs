@@ -10,7 +10,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 
 use crate::card_names::CardNames;
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 
 /// The most that is read of a container's routes. With more, its losses are unknown.
 const MAX_TABLE_BYTES: u64 = 256 << 10;
@@ -98,11 +98,11 @@ impl Mender {
     }
 }
 
-pub(crate) fn restore(place: &InstanceDir, guest: &dyn Guest) {
+pub(crate) fn restore(server_dir: &ServerDir, guest: &dyn Guest) {
     match guest.restore_network() {
-        Ok(()) => tracing::info!(vps = %place.vps, "gave a server its lost address or default route back"),
+        Ok(()) => tracing::info!(vps = %server_dir.vps, "gave a server its lost address or default route back"),
         Err(problem) => {
-            tracing::warn!(vps = %place.vps, "cannot give a server its address or route back: {problem}")
+            tracing::warn!(vps = %server_dir.vps, "cannot give a server its address or route back: {problem}")
         }
     }
 }
@@ -146,7 +146,7 @@ fn is_default_v4(line: &str) -> bool {
 /// The second column of `ipv6_route` is the prefix's length. The kernel's own last resort has the
 /// highest metric.
 fn is_default_v6(line: &str) -> bool {
-    let column = |place| line.split_whitespace().nth(place);
+    let column = |server_dir| line.split_whitespace().nth(server_dir);
     column(1) == Some("00") && column(5) != Some("ffffffff")
 }
 

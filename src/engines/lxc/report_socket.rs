@@ -11,7 +11,7 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::Container;
 use super::attach::RunningContainer;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::process::Process;
 use crate::volume::launch::{Launch, REPORTS_MARKER};
@@ -31,9 +31,9 @@ pub(crate) struct ReportSocket {
 impl ReportSocket {
     /// Opens the socket in a container; `None` if it does not run, sends no reports, or has no
     /// network yet.
-    pub(crate) fn open(place: &InstanceDir) -> Option<Self> {
-        let container = Container::find(place)?;
-        wants_reports(place).then_some(())?;
+    pub(crate) fn open(server_dir: &ServerDir) -> Option<Self> {
+        let container = Container::find(server_dir)?;
+        wants_reports(server_dir).then_some(())?;
         let process = container.init()?;
         let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
         // Entering the network fails if the process has ended, so the pidfd cannot be that of
@@ -44,9 +44,9 @@ impl ReportSocket {
 }
 
 /// Whether a container is one of a template, or asks for the socket. Others may use its port.
-pub(crate) fn wants_reports(place: &InstanceDir) -> bool {
-    let asks = || Some(RunningContainer::find(place).ok()??.files().ok()?.exists(REPORTS_MARKER));
-    Launch::read(&place.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
+pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
+    let asks = || Some(RunningContainer::find(server_dir).ok()??.files().ok()?.exists(REPORTS_MARKER));
+    Launch::read(&server_dir.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
 }
 
 /// Binds the socket in this thread's network, which must not be the network of LXC's monitor.

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::records;
 use crate::stores::has_subvolumes;
 
@@ -28,15 +28,15 @@ const NO_KEYS: &str = "add_key errno 38\nkeyctl errno 38\nrequest_key errno 38\n
 
 /// Writes a container's filter. A guest that has subvolumes already depends on them, as the btrfs
 /// driver of Docker does, and may make more.
-pub(super) fn write(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
+pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     let usual = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
     let mut filter = format!("{}\n[all]\n{NO_KEYS}", usual.trim_end());
     if has_subvolumes(volume) {
-        tracing::warn!(vps = %place.vps, "the server has subvolumes; a new one is limited only once noticed");
+        tracing::warn!(vps = %server_dir.vps, "the server has subvolumes; a new one is limited only once noticed");
     } else {
         // The kernel ignores the upper half of the argument, so the filter must too.
         let rule = |code| format!("ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n", u32::MAX);
         filter.extend(SUBVOLUME_IOCTLS.map(rule));
     }
-    records::provide(&place.folder.join(FILE), filter.as_bytes())
+    records::provide(&server_dir.folder.join(FILE), filter.as_bytes())
 }

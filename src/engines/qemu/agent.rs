@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::Machine;
 use super::qmp::{self, items};
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::process::wait_for;
 
@@ -41,9 +41,9 @@ pub(super) fn arguments() -> [String; 6] {
 pub(crate) struct Agent(Machine);
 
 impl Agent {
-    pub(crate) fn find(place: &InstanceDir) -> Result<Self, Problem> {
+    pub(crate) fn find(server_dir: &ServerDir) -> Result<Self, Problem> {
         let machine =
-            Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
+            Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
         if !is_listening(&machine)? {
             return Err(invalid(
                 "no guest agent runs in the machine; install qemu-guest-agent there, or use SSH or the serial console",
@@ -60,7 +60,7 @@ impl Agent {
                 Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments.clone()));
             answer.failed_to("reach the guest agent")
         };
-        let is_thawed = || !self.0.place.folder.join(FROZEN_MARKER).exists();
+        let is_thawed = || !self.0.server_dir.folder.join(FROZEN_MARKER).exists();
         match ask()? {
             // The agent disables its commands while a snapshot has frozen the file systems.
             Err(why) if why.contains("disabled") && wait_for(TIMEOUT, is_thawed) => ask(),
@@ -116,7 +116,7 @@ impl Line {
         if machine.has_ended() {
             return Err(io::Error::other("the machine has ended"));
         }
-        let socket = qmp::open(&machine.place.folder.join(SOCKET), timeout)?;
+        let socket = qmp::open(&machine.server_dir.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
         let mut line = Self { stream: BufReader::new(Timed(socket, Instant::now())), timeout };
         let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
@@ -205,7 +205,7 @@ pub(super) fn while_frozen(
     if is_listening(machine) != Ok(true) || machine.state().pause.is_some() {
         return work();
     }
-    let (marker, vps) = (machine.place.folder.join(FROZEN_MARKER), machine.place.vps);
+    let (marker, vps) = (machine.server_dir.folder.join(FROZEN_MARKER), machine.server_dir.vps);
     let freeze = || {
         let mut line = Line::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;
@@ -214,7 +214,7 @@ pub(super) fn while_frozen(
             .map(drop)
             .or_else(|why| fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug())))))
     };
-    let not_frozen = machine.place.folder.join(NOT_FROZEN_MARKER);
+    let not_frozen = machine.server_dir.folder.join(NOT_FROZEN_MARKER);
     let _the_snapshot_matters_more = match freeze() {
         Ok(()) => fs::remove_file(not_frozen),
         Err(error) => {
@@ -227,7 +227,7 @@ pub(super) fn while_frozen(
 
 /// Thaws the guest's file systems, if they may be frozen.
 pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
-    let marker = machine.place.folder.join(FROZEN_MARKER);
+    let marker = machine.server_dir.folder.join(FROZEN_MARKER);
     if !marker.exists() {
         return Ok(());
     }
@@ -243,20 +243,20 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
 }
 
 /// The same for any server; only a running machine can be frozen.
-pub(crate) fn thaw_at(place: &InstanceDir) -> Result<(), Problem> {
-    Machine::find(place).map_or(Ok(()), |machine| thaw(&machine))
+pub(crate) fn thaw_at(server_dir: &ServerDir) -> Result<(), Problem> {
+    Machine::find(server_dir).map_or(Ok(()), |machine| thaw(&machine))
 }
 
 /// What the last freeze has left, or has not ended yet.
-pub(crate) fn trouble(place: &InstanceDir) -> Option<SnapshotTrouble> {
+pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
     let markers =
         [(FROZEN_MARKER, SnapshotTrouble::StillFrozen), (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen)];
-    markers.into_iter().find(|(name, _)| place.folder.join(name).exists()).map(|(_, trouble)| trouble)
+    markers.into_iter().find(|(name, _)| server_dir.folder.join(name).exists()).map(|(_, trouble)| trouble)
 }
 
 /// Forgets the freeze of an earlier run.
-pub(crate) fn forget(place: &InstanceDir) {
+pub(crate) fn forget(server_dir: &ServerDir) {
     for name in [FROZEN_MARKER, NOT_FROZEN_MARKER] {
-        let _there_may_be_none = fs::remove_file(place.folder.join(name));
+        let _there_may_be_none = fs::remove_file(server_dir.folder.join(name));
     }
 }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::identity::Identity;
 use super::raw_file_arguments;
 use crate::context::CallContext;
-use crate::engine::{InstanceDir, VolumeSource};
+use crate::engine::{ServerDir, VolumeSource};
 use crate::network::name_servers;
 use crate::network::routing::tunnels;
 use crate::problem::IoContext;
@@ -46,7 +46,7 @@ pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallCont
 /// Makes the disk, and returns QEMU's arguments for it. They must follow those of the machine's own
 /// disk, which so stays the first.
 pub(super) fn arguments(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     volume: &Path,
     definition: &RunConfig,
     identity: &Identity,
@@ -54,7 +54,7 @@ pub(super) fn arguments(
     let Some(record) = records::read::<Record>(&volume.join(CLOUD_INIT_RECORD))? else {
         return Ok(Vec::new());
     };
-    let folder = place.folder.join(FOLDER);
+    let folder = server_dir.folder.join(FOLDER);
     let files = folder.join("files");
     DirBuilder::new().recursive(true).mode(0o700).create(&files).failed_to("make the disk for cloud-init")?;
     let meta_data = json!({ "instance-id": identity.id.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });

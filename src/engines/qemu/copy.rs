@@ -18,7 +18,7 @@ use super::jobs::{self, Job};
 use super::qmp::Qmp;
 use super::{Machine, agent, bitmaps, image, qcow2_options, reader};
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
 use crate::stores::{CephDisk, Copied, DiskOrder, Extent, Guid, bitmap_name, extents};
@@ -35,19 +35,19 @@ const LOST_BITMAP: &str = "the whole disk was read, since it has no dirty bitmap
     QEMU was killed, the machine has moved live, or that snapshot was removed or is of an earlier version";
 
 pub(super) fn disk(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     disk: &Path,
     order: &DiskOrder<'_>,
     context: &CallContext,
 ) -> Result<Copied, Problem> {
     for _ in 0..MAX_ATTEMPTS {
-        let machine = reader::find_or_start(place, disk)?;
+        let machine = reader::find_or_start(server_dir, disk)?;
         let copied = copy(&machine, disk, order, context);
         // QEMU closes its socket a moment before it ends.
         let is_interrupted = copied.is_err()
             && context.check().is_ok()
             && wait_for(super::SHORT_QMP_TIMEOUT, || machine.has_ended());
-        reader::end(place)?;
+        reader::end(server_dir)?;
         if !is_interrupted {
             return copied;
         }
@@ -61,7 +61,7 @@ fn copy(
     order: &DiskOrder<'_>,
     context: &CallContext,
 ) -> Result<Copied, Problem> {
-    let connect = || Qmp::connect(&machine.place.folder, jobs::TIMEOUT);
+    let connect = || Qmp::connect(&machine.server_dir.folder, jobs::TIMEOUT);
     // A killed service may have left a job.
     jobs::end(&connect, JOB)?;
     let base = bitmaps::choose(&mut connect()?, order.earlier)?;
@@ -97,7 +97,7 @@ fn copy(
         Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
         None if order.earlier.is_empty() => Copied::Whole(None),
         None => {
-            tracing::info!(vps = %machine.place.vps, "{LOST_BITMAP}");
+            tracing::info!(vps = %machine.server_dir.vps, "{LOST_BITMAP}");
             Copied::Whole(Some(LOST_BITMAP.to_owned()))
         }
     };

@@ -15,7 +15,7 @@ use super::processor::{self, Accelerator, NESTING_FEATURES, Processor};
 use super::qmp::{Qmp, items};
 use super::{Machine, PROGRAM, image};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::records::held;
 use crate::stores::{DISK, ISO, data_bytes};
@@ -43,14 +43,14 @@ pub(super) struct Build {
 
 impl Build {
     pub(super) fn for_start(
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         definition: &RunConfig,
         volume: &Path,
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
         let chosen = VpsOption::cpu_model(&definition.options).copied();
         let Settled { machine_type, cpu_model, hides_nesting } =
-            identity::settle(place, volume, chosen, accelerator)?;
+            identity::settle(server_dir, volume, chosen, accelerator)?;
         admit_model(cpu_model, accelerator)?;
         // Under KVM only the host's own model has these features.
         let hidden = NESTING_FEATURES.iter().filter(|_| hides_nesting && cpu_model == CpuModel::Host);
@@ -131,29 +131,29 @@ pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(
     )))
 }
 
-pub(super) fn record(place: &InstanceDir, definition: &RunConfig, build: &Build) -> Result<(), Problem> {
-    records::replace_without_sync(&place.folder.join(BUILD_FILE), build)?;
-    records::replace_without_sync(&place.folder.join(FILE), definition)
+pub(super) fn record(server_dir: &ServerDir, definition: &RunConfig, build: &Build) -> Result<(), Problem> {
+    records::replace_without_sync(&server_dir.folder.join(BUILD_FILE), build)?;
+    records::replace_without_sync(&server_dir.folder.join(FILE), definition)
 }
 
 /// Whether a machine was ever started from this folder.
-pub(crate) fn is_recorded(place: &InstanceDir) -> bool {
-    place.folder.join(FILE).exists()
+pub(crate) fn is_recorded(server_dir: &ServerDir) -> bool {
+    server_dir.folder.join(FILE).exists()
 }
 
 /// The settings with which a running machine was started; `None` if an earlier version did that.
-pub(crate) fn started_with(place: &InstanceDir) -> Option<RunConfig> {
-    records::read(&place.folder.join(FILE)).ok()?.filter(|_| Machine::find(place).is_some())
+pub(crate) fn started_with(server_dir: &ServerDir) -> Option<RunConfig> {
+    records::read(&server_dir.folder.join(FILE)).ok()?.filter(|_| Machine::find(server_dir).is_some())
 }
 
-pub(crate) fn describe(place: &InstanceDir, volume: &Path) -> Result<Hardware, Problem> {
-    let machine = Machine::find(place).ok_or_else(|| invalid("the machine does not run"))?;
-    let mut definition = started_with(place).ok_or_else(|| {
+pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware, Problem> {
+    let machine = Machine::find(server_dir).ok_or_else(|| invalid("the machine does not run"))?;
+    let mut definition = started_with(server_dir).ok_or_else(|| {
         invalid("an earlier version has started the machine, which can move live after a restart")
     })?;
-    let mut qmp = Qmp::connect(&machine.place.folder, super::jobs::TIMEOUT)?;
+    let mut qmp = Qmp::connect(&machine.server_dir.folder, super::jobs::TIMEOUT)?;
     let Build { devices, hidden_features, .. } =
-        records::read(&place.folder.join(BUILD_FILE))?.unwrap_or_default();
+        records::read(&server_dir.folder.join(BUILD_FILE))?.unwrap_or_default();
     let (machine_type, address_bits) = (machine_type(&mut qmp)?, address_bits(&mut qmp)?);
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
     let question = processor::question(devices.cpu_model, &hidden_features, is_emulated);

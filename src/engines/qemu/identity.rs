@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::processor::{self, Accelerator};
 use super::{Machine, hardware, virtualization};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{invalid, quoted};
 use crate::volume::IDENTITY;
 use crate::{program, records};
@@ -69,9 +69,9 @@ impl Record {
 }
 
 impl Identity {
-    pub(super) fn of(place: &InstanceDir, volume: &Path) -> Result<Self, Problem> {
+    pub(super) fn of(server_dir: &ServerDir, volume: &Path) -> Result<Self, Problem> {
         let Record { id, is_clone, .. } = Record::read(volume)?;
-        Ok(Self { id: id.as_deref().and_then(VpsId::parse).unwrap_or(place.vps), is_clone })
+        Ok(Self { id: id.as_deref().and_then(VpsId::parse).unwrap_or(server_dir.vps), is_clone })
     }
 
     /// Software licences are bound to it.
@@ -103,10 +103,10 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
 }
 
 /// Writes down what a machine is now, if its volume does not say it.
-pub(crate) fn note(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
+pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| place.vps.to_string());
-        let running = || hardware::machine_type(&mut Machine::find(place)?.connect().ok()?).ok();
+        record.id.get_or_insert_with(|| server_dir.vps.to_string());
+        let running = || hardware::machine_type(&mut Machine::find(server_dir)?.connect().ok()?).ok();
         record.machine_type = record.machine_type.take().or_else(running);
     })
 }
@@ -114,7 +114,7 @@ pub(crate) fn note(place: &InstanceDir, volume: &Path) -> Result<(), Problem> {
 /// The machine type and the processor for a start. A host that lacks the type takes its newest for
 /// this run, since a failover must not depend on it.
 pub(super) fn settle(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     volume: &Path,
     chosen: Option<CpuModel>,
     accelerator: Accelerator,
@@ -131,14 +131,14 @@ pub(super) fn settle(
     let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
     let model = processor::resolved(model, accelerator.is_emulated());
     let written = Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| place.vps.to_string());
+        record.id.get_or_insert_with(|| server_dir.vps.to_string());
         (record.machine_type, record.cpu_model) = (Some(wanted.to_owned()), Some(model.to_string()));
     });
     if let Err(problem) = written {
-        tracing::warn!(vps = %place.vps, "cannot record a machine's identity yet: {problem}");
+        tracing::warn!(vps = %server_dir.vps, "cannot record a machine's identity yet: {problem}");
     }
     let own = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
-        tracing::warn!(vps = %place.vps, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
+        tracing::warn!(vps = %server_dir.vps, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
         newest
     });
     Ok(Settled { machine_type: own.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })

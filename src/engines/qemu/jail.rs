@@ -12,7 +12,7 @@ use std::sync::Mutex;
 use log_format::event::Problem;
 
 use crate::cgroups::Cgroup;
-use crate::engine::{FIRST_ID, IDS, InstanceDir};
+use crate::engine::{FIRST_ID, IDS, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::records::{self, held};
 
@@ -34,8 +34,8 @@ pub(super) fn is_owner(user: u32) -> bool {
 
 /// QEMU's arguments for a machine's root folder and user. `help` is the output of `-help`:
 /// `-run-with` has replaced `-chroot` in version 9.0, and `-runas` in 10.0.
-pub(super) fn arguments(place: &InstanceDir, help: &str) -> Result<Vec<String>, Problem> {
-    let (root, user) = (place.folder.join(ROOT_FOLDER), user_of(&place.folder, &place.name)?);
+pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String>, Problem> {
+    let (root, user) = (server_dir.folder.join(ROOT_FOLDER), user_of(&server_dir.folder, &server_dir.name)?);
     // A library expects a missing file, and not always one that it may not look for.
     let made = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
@@ -76,20 +76,20 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
 }
 
 /// A machine's cgroup. One that version 0.2.0 has started has none.
-pub(super) fn cgroup(place: &InstanceDir) -> Cgroup {
-    Cgroup::named(&cgroup_name(place))
+pub(super) fn cgroup(server_dir: &ServerDir) -> Cgroup {
+    Cgroup::named(&cgroup_name(server_dir))
 }
 
 /// Makes the cgroup for a start. It has no limit for memory: the guest's size is that limit, and a
 /// lower guess at QEMU's own needs would end the machine.
-pub(super) fn provide_cgroup(place: &InstanceDir) -> Cgroup {
-    let cgroup = Cgroup::provide(&cgroup_name(place));
+pub(super) fn provide_cgroup(server_dir: &ServerDir) -> Cgroup {
+    let cgroup = Cgroup::provide(&cgroup_name(server_dir));
     cgroup.set("pids.max", MAX_TASKS);
     cgroup
 }
 
-fn cgroup_name(place: &InstanceDir) -> String {
-    format!("qemu.{}", place.name)
+fn cgroup_name(server_dir: &ServerDir) -> String {
+    format!("qemu.{}", server_dir.name)
 }
 
 #[cfg(test)]

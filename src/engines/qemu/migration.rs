@@ -12,7 +12,7 @@ use super::copy::DISK_NODE;
 use super::jobs::{self, Job};
 use super::qmp::Qmp;
 use super::{Machine, status};
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{millis, wait_for};
 use crate::records;
@@ -48,8 +48,8 @@ pub(crate) enum Mark {
 }
 
 impl Mark {
-    pub(crate) fn path(self, place: &InstanceDir) -> PathBuf {
-        place.folder.join(match self {
+    pub(crate) fn path(self, server_dir: &ServerDir) -> PathBuf {
+        server_dir.folder.join(match self {
             Self::HandedOver => "handed-over.json",
             Self::Arriving => "arriving.json",
             Self::Arrived => "arrived.json",
@@ -58,8 +58,8 @@ impl Mark {
 }
 
 /// Whether a paused machine must stay so, since the other host of its move may run it.
-pub(super) fn is_held(place: &InstanceDir) -> bool {
-    [Mark::HandedOver, Mark::Arriving].iter().any(|mark| mark.path(place).exists())
+pub(super) fn is_held(server_dir: &ServerDir) -> bool {
+    [Mark::HandedOver, Mark::Arriving].iter().any(|mark| mark.path(server_dir).exists())
 }
 
 /// One of the two QEMUs.
@@ -74,19 +74,19 @@ pub(crate) struct Side {
 pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
-    fn open(place: &InstanceDir, capabilities: &[&str]) -> Result<Self, Problem> {
-        let machine = Machine::find(place).ok_or_else(|| invalid("the machine does not run"))?;
-        let mut qmp = Qmp::connect_to(&place.folder.join(SOCKET), jobs::TIMEOUT)?;
+    fn open(server_dir: &ServerDir, capabilities: &[&str]) -> Result<Self, Problem> {
+        let machine = Machine::find(server_dir).ok_or_else(|| invalid("the machine does not run"))?;
+        let mut qmp = Qmp::connect_to(&server_dir.folder.join(SOCKET), jobs::TIMEOUT)?;
         let all = Vec::from_iter(capabilities.iter().map(|name| json!({"capability": name, "state": true})));
         qmp.ask("migrate-set-capabilities", json!({"capabilities": all}))?;
         Ok(Self { machine, qmp, has_mirror: false })
     }
 
-    pub(crate) fn source(place: &InstanceDir) -> Result<Self, Problem> {
-        if is_held(place) {
+    pub(crate) fn source(server_dir: &ServerDir) -> Result<Self, Problem> {
+        if is_held(server_dir) {
             return Err(invalid("an earlier attempt has handed the machine over"));
         }
-        let mut side = Self::open(place, &["events", "pause-before-switchover"])?;
+        let mut side = Self::open(server_dir, &["events", "pause-before-switchover"])?;
         match status(&mut side.qmp)?.as_str() {
             "running" => Ok(side),
             other => Err(invalid(format!("the machine is paused ({other})"))),
@@ -94,14 +94,14 @@ impl Side {
     }
 
     /// The QEMU that waits for a machine.
-    pub(crate) fn target(place: &InstanceDir) -> Result<Self, Problem> {
-        Self::open(place, &["events"])
+    pub(crate) fn target(server_dir: &ServerDir) -> Result<Self, Problem> {
+        Self::open(server_dir, &["events"])
     }
 
     /// The connection through which the mirror writes the target's disk.
     pub(crate) fn open_disk(&mut self) -> Result<UnixStream, Problem> {
         let what = "open the disk for the mirror";
-        let path = ShortPath::to(&self.machine.place.folder.join(DISK_SOCKET)).failed_to(what)?;
+        let path = ShortPath::to(&self.machine.server_dir.folder.join(DISK_SOCKET)).failed_to(what)?;
         let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).failed_to(what)?;
         self.qmp.name_file(JOB, &listener)?;
         self.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
@@ -238,9 +238,9 @@ fn has_status(told: &Value, status: &str) -> bool {
 }
 
 /// Whether the QEMU of an arriving machine is there, and has let the machine run.
-pub(crate) fn has_run(place: &InstanceDir) -> Result<bool, Problem> {
-    let Some(machine) = Machine::find(place) else { return Ok(false) };
-    match Qmp::connect(&place.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
+pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
+    let Some(machine) = Machine::find(server_dir) else { return Ok(false) };
+    match Qmp::connect(&server_dir.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
         Ok(status) => Ok(!matches!(status.as_str(), "inmigrate" | "paused" | "prelaunch")),
         // QEMU ends by itself when its migration fails.
         Err(_) if wait_for(MAX_PAUSE, || machine.has_ended()) => Ok(false),
@@ -249,14 +249,14 @@ pub(crate) fn has_run(place: &InstanceDir) -> Result<bool, Problem> {
 }
 
 /// Ends what is left of a move at its source. The machine goes on unless it was handed over.
-pub(crate) fn give_up(place: &InstanceDir) -> Result<(), Problem> {
-    let Some(machine) = Machine::find(place) else { return Ok(()) };
-    let connect = || Qmp::connect(&place.folder, jobs::TIMEOUT);
+pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
+    let Some(machine) = Machine::find(server_dir) else { return Ok(()) };
+    let connect = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT);
     connect()?.ask("migrate_cancel", json!({}))?;
     let told = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
     wait_for(jobs::TIMEOUT, || !told().is_ok_and(|told| has_status(&told, "cancelling")));
     let ended = jobs::end(&connect, JOB);
-    if !is_held(place) {
+    if !is_held(server_dir) {
         // QEMU continues the machine by itself a moment later, unless all of it was sent.
         wait_for(MAX_PAUSE, || {
             !connect().and_then(|mut qmp| status(&mut qmp)).is_ok_and(|now| now == "finish-migrate")
@@ -271,6 +271,6 @@ pub(crate) fn give_up(place: &InstanceDir) -> Result<(), Problem> {
 pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
     let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
     let is_stuck = matches!(status(&mut machine.connect()?)?.as_str(), "postmigrate" | "finish-migrate")
-        && !is_held(&machine.place);
-    if has_mirror || is_stuck { give_up(&machine.place) } else { Ok(()) }
+        && !is_held(&machine.server_dir);
+    if has_mirror || is_stuck { give_up(&machine.server_dir) } else { Ok(()) }
 }

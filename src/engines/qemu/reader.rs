@@ -8,15 +8,15 @@ use log_format::event::Problem;
 
 use super::{Machine, PROGRAM, basic_arguments, disk_arguments, help, image, jail};
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir, KILL_TIMEOUT};
+use crate::engine::{Guest, ServerDir, KILL_TIMEOUT};
 use crate::problem::{IoContext, failed};
 use crate::program;
 
 const FOLDER: &str = "reader";
 const LOCK_FILE: &str = "disk.lock";
 
-fn place_beside(machine: &InstanceDir) -> InstanceDir {
-    InstanceDir {
+fn server_dir_beside(machine: &ServerDir) -> ServerDir {
+    ServerDir {
         vps: machine.vps,
         folder: machine.folder.join(FOLDER),
         name: format!("reader-of-{}", machine.vps),
@@ -24,30 +24,30 @@ fn place_beside(machine: &InstanceDir) -> InstanceDir {
 }
 
 /// The lock that is held while a QEMU opens the machine's disk or a reader closes it.
-fn lock(place: &InstanceDir) -> Result<File, Problem> {
-    let file = fs::create_dir_all(&place.folder).and_then(|()| File::create(place.folder.join(LOCK_FILE)));
+fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
+    let file = fs::create_dir_all(&server_dir.folder).and_then(|()| File::create(server_dir.folder.join(LOCK_FILE)));
     file.and_then(|file| file.lock().map(|()| file)).failed_to("lock the machine's disk")
 }
 
 /// The QEMU that has the disk: the machine, or else a new reader.
-pub(super) fn find_or_start(place: &InstanceDir, disk: &Path) -> Result<Machine, Problem> {
-    let (_lock, own) = (end(place)?, place_beside(place));
-    if let Some(machine) = Machine::find(place) {
+pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machine, Problem> {
+    let (_lock, own) = (end(server_dir)?, server_dir_beside(server_dir));
+    if let Some(machine) = Machine::find(server_dir) {
         return Ok(machine);
     }
     image::disk_bytes(disk)?;
     fs::create_dir_all(&own.folder).failed_to("make a folder for QEMU")?;
     let mut command = program::command(PROGRAM);
     command.current_dir(&own.folder).args(basic_arguments(&own)).args(["-machine", "none"]);
-    command.args(jail::arguments(place, &help()?)?);
+    command.args(jail::arguments(server_dir, &help()?)?);
     program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
     Machine::find(&own).ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Ends the reader if there is one. No other starts until the result is dropped.
-pub(super) fn end(place: &InstanceDir) -> Result<File, Problem> {
-    let lock = lock(place)?;
-    if let Some(reader) = Machine::find(&place_beside(place)) {
+pub(super) fn end(server_dir: &ServerDir) -> Result<File, Problem> {
+    let lock = lock(server_dir)?;
+    if let Some(reader) = Machine::find(&server_dir_beside(server_dir)) {
         reader.terminate(KILL_TIMEOUT);
         reader.kill()?;
     }
@@ -55,8 +55,8 @@ pub(super) fn end(place: &InstanceDir) -> Result<File, Problem> {
 }
 
 /// Ends the reader that a killed service has left.
-pub(crate) fn recover(place: &InstanceDir) {
-    if Machine::find(&place_beside(place)).is_some() {
-        let _ended_by_the_next_start = end(place);
+pub(crate) fn recover(server_dir: &ServerDir) {
+    if Machine::find(&server_dir_beside(server_dir)).is_some() {
+        let _ended_by_the_next_start = end(server_dir);
     }
 }

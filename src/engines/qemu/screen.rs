@@ -4,7 +4,7 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use super::{Machine, qmp};
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, invalid};
 use log_format::event::Problem;
 
@@ -20,8 +20,8 @@ pub(super) fn arguments() -> [String; 4] {
 }
 
 /// A connection that speaks the protocol of VNC, without a password.
-pub(crate) fn open(place: &InstanceDir) -> Result<UnixStream, Problem> {
-    Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
-    let socket = qmp::open(&place.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
+pub(crate) fn open(server_dir: &ServerDir) -> Result<UnixStream, Problem> {
+    Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
+    let socket = qmp::open(&server_dir.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
     socket.set_read_timeout(None).failed_to("open the screen").map(|()| socket)
 }

@@ -8,7 +8,7 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::{CONSOLE_BYTES, Machine};
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, invalid};
 
 const LOCK_FILE: &str = "serial.lock";
@@ -21,10 +21,10 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    pub(crate) fn open(place: &InstanceDir) -> Result<Self, Problem> {
+    pub(crate) fn open(server_dir: &ServerDir) -> Result<Self, Problem> {
         let machine =
-            Machine::find(place).ok_or_else(|| invalid("the server does not run; start it first"))?;
-        let lock = lock(place)
+            Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
+        let lock = lock(server_dir)
             .ok_or_else(|| invalid("another session has the serial console; leave that one first"))?;
         let (socket, far) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
@@ -43,7 +43,7 @@ impl Drop for Line {
 
 /// Gives the console its ring buffer back, if a killed service has left a socket there.
 pub(super) fn recover(machine: &Machine) {
-    let Some(_lock) = lock(&machine.place) else { return };
+    let Some(_lock) = lock(&machine.server_dir) else { return };
     let all = machine.ask("query-chardev", json!({})).unwrap_or_default();
     let is_ring = |one: &Value| one.get("filename").is_some_and(|name| name == "ringbuf");
     let mut consoles =
@@ -53,8 +53,8 @@ pub(super) fn recover(machine: &Machine) {
     }
 }
 
-fn lock(place: &InstanceDir) -> Option<File> {
-    File::create(place.folder.join(LOCK_FILE)).ok().filter(|file| file.try_lock().is_ok())
+fn lock(server_dir: &ServerDir) -> Option<File> {
+    File::create(server_dir.folder.join(LOCK_FILE)).ok().filter(|file| file.try_lock().is_ok())
 }
 
 fn ring_buffer() -> Value {

@@ -4,13 +4,13 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::Machine;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::limits::Limits;
 use crate::problem::failed;
 
 /// Gives a running machine its recorded limit. It holds until QEMU ends, and slows no snapshot.
-pub(crate) fn apply(place: &InstanceDir) -> Result<(), Problem> {
-    let (Some(machine), Some(limits)) = (Machine::find(place), Limits::read(place)) else { return Ok(()) };
+pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
+    let (Some(machine), Some(limits)) = (Machine::find(server_dir), Limits::read(server_dir)) else { return Ok(()) };
     let (mut qmp, rate) = (machine.connect()?, limits.io_rate.unwrap_or(0));
     let disks = qmp.ask("query-block", json!({}))?;
     // The drives of the firmware and of an ISO are listed too.

@@ -13,7 +13,7 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, invalid};
 use crate::qemu::agent::{Agent, Ending, refusal};
 use crate::volume::password;
@@ -26,8 +26,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The exit code of a shell for a program that it cannot find.
 const NOT_FOUND: u8 = 127;
 
-pub(super) fn exec(place: &InstanceDir, exec: &Exec, mut session: &Session) -> Result<u8, Problem> {
-    let agent = Agent::find(place)?;
+pub(super) fn exec(server_dir: &ServerDir, exec: &Exec, mut session: &Session) -> Result<u8, Problem> {
+    let agent = Agent::find(server_dir)?;
     session.accept()?;
     let input = if exec.terminal.is_none() && session.has_input(INPUT_TIMEOUT) {
         Some(read_input(session)?)
@@ -117,9 +117,9 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
     }
 }
 
-pub(super) fn set_password(place: &InstanceDir, word: &Password) -> Result<(), Problem> {
+pub(super) fn set_password(server_dir: &ServerDir, word: &Password) -> Result<(), Problem> {
     password::check(word)?;
     let arguments =
         json!({"username": "root", "password": BASE64.encode(word.0.as_bytes()), "crypted": false});
-    Agent::find(place)?.order("guest-set-user-password", arguments).map(drop)
+    Agent::find(server_dir)?.order("guest-set-user-password", arguments).map(drop)
 }

@@ -174,7 +174,7 @@ impl Service {
             let mut due = held(&self.alone.saved).startable.clone();
             due.retain(|Startable { fence, exclusivity, .. }| {
                 let is_sole = *exclusivity == Exclusivity::Sole && self.leases.end(fence.vps).is_none();
-                is_sole && guest(&self.places.of(fence.vps)).is_none()
+                is_sole && guest(&self.server_dirs.of(fence.vps)).is_none()
             });
             for AloneResult { name, problem, .. } in self.start_all(&due, false) {
                 match problem {

@@ -70,13 +70,13 @@ impl Service {
     pub(super) fn keep_announcing(self: &Arc<Self>) {
         loop {
             let (vps, round) = self.announcer.await_round();
-            let place = self.places.of(vps);
-            let Some(guest) = guest(&place) else { continue };
+            let server_dir = self.server_dirs.of(vps);
+            let Some(guest) = guest(&server_dir) else { continue };
             await_turn();
             if let Err(problem) = guest.announce() {
                 tracing::debug!(%vps, "cannot announce a server, which may have stopped: {problem}");
             }
-            let pauses = if qemu::hardware::is_recorded(&place) { MACHINE_PAUSES } else { CONTAINER_PAUSES };
+            let pauses = if qemu::hardware::is_recorded(&server_dir) { MACHINE_PAUSES } else { CONTAINER_PAUSES };
             if let Some(seconds) = pauses.get(round.number) {
                 let next =
                     Round { number: round.number + 1, due_at: since_boot() + Duration::from_secs(*seconds) };

@@ -45,7 +45,7 @@ impl Service {
         if present != *matched {
             let (mut found, mut is_whole) = (BTreeMap::new(), true);
             for (position, vps) in present.0.iter().enumerate() {
-                let own = guest(&self.places.of(*vps)).and_then(|guest| guest.ports(&links).ok());
+                let own = guest(&self.server_dirs.of(*vps)).and_then(|guest| guest.ports(&links).ok());
                 is_whole &= own.is_some();
                 found.extend(own.into_iter().flatten().map(|port| (port.number, position)));
             }
@@ -61,7 +61,7 @@ impl Service {
         counters.read(attached, &mut servers);
         servers.retain(|server| server.now != 0);
         for server in servers.iter_mut().filter(|server| !server.streams.is_empty()) {
-            server.pressure = guest(&self.places.of(server.vps)).and_then(|guest| guest.pressure());
+            server.pressure = guest(&self.server_dirs.of(server.vps)).and_then(|guest| guest.pressure());
         }
         Ok(servers)
     }

@@ -12,7 +12,7 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::{Service, spawn_background};
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 use crate::records::held;
 
@@ -48,7 +48,7 @@ impl Service {
         let mut last = held(&self.busiest.0);
         if !last.is_fresh() && !last.is_running {
             spawn_background(self, |service| {
-                let processes = scan(&service.places.all());
+                let processes = scan(&service.server_dirs.all());
                 *held(&service.busiest.0) =
                     Scan { processes, finished: Some(Instant::now()), is_running: false };
             })?;
@@ -62,7 +62,7 @@ impl Service {
     }
 }
 
-fn scan(places: &[InstanceDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)> {
+fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let before =
@@ -79,24 +79,24 @@ fn scan(places: &[InstanceDir]) -> Vec<(engine_protocol::Process, Option<VpsId>)
         let process = Process::open(id)?;
         let memory_bytes = process.resident_bytes().unwrap_or(0);
         let shown = engine_protocol::Process { id, name: stat.name, cpu_permille, memory_bytes };
-        Some((shown, server_of(&process, places)))
+        Some((shown, server_of(&process, server_dirs)))
     };
     busy.into_iter().filter_map(describe).take(TOP_PROCESSES).collect()
 }
 
 /// A process in a container is known by its cgroup, since it chooses its own command line. QEMU and
 /// the monitor of LXC have the server's name in theirs.
-fn server_of(process: &Process, places: &[InstanceDir]) -> Option<VpsId> {
+fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<VpsId> {
     let cgroups = process.read("cgroup")?;
     let found = match cgroups.split_once(&format!("{CONTAINER_CGROUP}palisade-")) {
         Some((_, rest)) => {
             let name = format!("palisade-{rest}");
-            places.iter().find(|place| name.starts_with(&place.name))
+            server_dirs.iter().find(|server_dir| name.starts_with(&server_dir.name))
         }
         None => {
             let command_line = process.read("cmdline")?;
-            places.iter().find(|place| command_line.contains(&place.name))
+            server_dirs.iter().find(|server_dir| command_line.contains(&server_dir.name))
         }
     };
-    found.map(|place| place.vps)
+    found.map(|server_dir| server_dir.vps)
 }

@@ -69,9 +69,9 @@ impl Service {
         }
         // A frame with a guest's MAC address must leave no host but the guest's.
         let is_running = || vps.is_none_or(|vps| self.runs.is_live(vps));
-        let place = match vps {
+        let server_dir = match vps {
             Some(vps) => {
-                let settings = PortFiles(&self.places.of(vps).folder).settings().filter(|_| is_running());
+                let settings = PortFiles(&self.server_dirs.of(vps).folder).settings().filter(|_| is_running());
                 let cards = settings.ok_or_else(|| missing("the server does not run"))?.cards;
                 let addresses = cards.iter().flat_map(|card| &card.addresses).map(|own| own.addr().into());
                 (addresses.collect(), Vec::from_iter(cards.iter().map(|card| card.bridge.clone())))
@@ -83,11 +83,11 @@ impl Service {
         };
         // A new order takes the table over from one whose leader has died.
         let (table, began) =
-            (format!("palisade_acme{}_{}", u8::from(vps.is_some()), self.places.tag), Instant::now());
+            (format!("palisade_acme{}_{}", u8::from(vps.is_some()), self.server_dirs.tag), Instant::now());
         let mut responder = {
             let mut orders = held(&ORDERS);
             orders.insert(table.clone(), began);
-            Responder::begin(&table, (place.0, &place.1), answers)?
+            Responder::begin(&table, (server_dir.0, &server_dir.1), answers)?
         };
         let outcome = session.accept();
         while outcome.is_ok()
@@ -105,7 +105,7 @@ impl Service {
         if !(is_hook_name(hook) && is_plain(name) && is_plain(value)) {
             return Err(invalid("a hook for DNS takes only letters, digits, dots, - and _"));
         }
-        let mut command = Hooks::new(self.places.directory.join(folder::HOOKS)).command(hook)?;
+        let mut command = Hooks::new(self.server_dirs.directory.join(folder::HOOKS)).command(hook)?;
         command.args([verb, &format!("_acme-challenge.{name}."), value]);
         let (context, began) = (CallContext::default(), Instant::now());
         let watch = || _ = (HOOK_TIMEOUT < began.elapsed()).then(|| context.cancel());

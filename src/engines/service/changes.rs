@@ -13,7 +13,7 @@ use crate::problem::IoContext;
 impl Service {
     pub(super) fn watch_for_changes(&self, vps: VpsId, session: &Session) -> Result<u8, Problem> {
         let (_, volume) = self.container_volume(vps)?;
-        let watch = Watch::begin(self.places.of(vps))?;
+        let watch = Watch::begin(self.server_dirs.of(vps))?;
         session.accept()?;
         io::copy(&mut session.input(), &mut io::sink()).failed_to("wait for the end of the watch")?;
         let change = session.cancelling(|context| watch.first_change(&volume, context))?;

@@ -11,7 +11,7 @@ use engine_protocol::Counters;
 use log_format::ids::VpsId;
 
 use super::{Service, guest, spawn_background};
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::network::netlink::{self, Link};
 use crate::network::traffic::{self, Traffic};
 
@@ -29,8 +29,8 @@ impl Service {
         let (links, traffic) =
             (netlink::links().unwrap_or_default(), traffic::of_links().unwrap_or_default());
         let read = |vps: &VpsId| {
-            let place = self.places.of(*vps);
-            let running = guest(&place).map(|guest| self.of_guest(&place, guest.as_ref(), &links, &traffic));
+            let server_dir = self.server_dirs.of(*vps);
+            let running = guest(&server_dir).map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
             let volume = self.meters.last_size(*vps).and_then(|(_, volume)| volume);
             let (disk_bytes, volume_bytes) =
                 (volume.and_then(|own| own.size.referenced_bytes), volume.map(|own| own.for_quota));
@@ -54,14 +54,14 @@ impl Service {
 
     fn of_guest(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         links: &[Link],
         traffic: &BTreeMap<u32, Traffic>,
     ) -> Counters {
         let ports = guest.ports(links).ok().filter(|_| !links.is_empty());
         let count = |(at, port): (usize, &&Link)| match at {
-            0 => self.check_traffic.take_off(place, port, links, traffic),
+            0 => self.check_traffic.take_off(server_dir, port, links, traffic),
             _ => traffic.get(&port.number).copied(),
         };
         let counts: Option<Vec<_>> = ports.and_then(|ports| ports.iter().enumerate().map(count).collect());

@@ -19,8 +19,8 @@ use log_format::event::Problem;
 use log_format::ids::VpsId;
 
 use super::leases::{self, Expiry, Leases};
-use super::{InstanceDirs, guest};
-use crate::engine::InstanceDir;
+use super::{ServerDirs, guest};
+use crate::engine::ServerDir;
 use crate::network::classifier::{Existing, has_gone};
 use crate::network::deadline::{self, Classifier, Deadline, KernelIds};
 use crate::network::filter::{self, PortFiles};
@@ -41,7 +41,7 @@ const MAX_PORTS: u32 = 16_384;
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) struct Deadlines {
-    places: InstanceDirs,
+    server_dirs: ServerDirs,
     leases: Arc<Leases>,
     /// This program's path. It is read at the start, since an upgrade unlinks the running file.
     program: PathBuf,
@@ -58,7 +58,7 @@ struct State {
     /// The ports that have this service's classifier, by interface index.
     attached: BTreeMap<u32, VpsId>,
     /// The running containers that LXC would reboot without this version's `port-up`.
-    without_script: Vec<InstanceDir>,
+    without_script: Vec<ServerDir>,
 }
 
 /// Gives a new port the deadline of its server's lease, as the service in `directory` has saved it.
@@ -90,19 +90,19 @@ fn saved_classifier(directory: &Path) -> Option<Classifier> {
 }
 
 impl Deadlines {
-    pub(super) fn new(places: &InstanceDirs, leases: &Arc<Leases>) -> Result<Self, Problem> {
-        let mut without_script = places.all();
-        for place in &without_script {
-            let _retried_with_the_filters = PortFiles(&place.folder).update_script();
+    pub(super) fn new(server_dirs: &ServerDirs, leases: &Arc<Leases>) -> Result<Self, Problem> {
+        let mut without_script = server_dirs.all();
+        for server_dir in &without_script {
+            let _retried_with_the_filters = PortFiles(&server_dir.folder).update_script();
         }
         without_script.retain(runs_without_script);
         Ok(Self {
-            places: places.clone(),
+            server_dirs: server_dirs.clone(),
             leases: Arc::clone(leases),
             program: std::env::current_exe().failed_to("find this program")?,
             state: Mutex::new(State {
                 without_script,
-                classifier: saved_classifier(&places.directory),
+                classifier: saved_classifier(&server_dirs.directory),
                 ..State::default()
             }),
             writing: Mutex::default(),
@@ -166,7 +166,7 @@ impl Deadlines {
         classifier.keep_fenced(|vps| wanted.get(&vps).is_some_and(|own| own.fence.is_some()));
         let mut outcome = Ok(());
         for (vps, end) in wanted {
-            for port in ports_of(&self.places.of(vps), &links) {
+            for port in ports_of(&self.server_dirs.of(vps), &links) {
                 if attached.contains_key(&port.number) {
                     continue;
                 }
@@ -187,50 +187,50 @@ impl Deadlines {
     fn set_expired_ports_down(&self, wanted: &BTreeMap<VpsId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let expired = wanted.iter().filter(|(_, own)| own.end <= since_boot());
-        let found = expired.flat_map(|(vps, _)| ports_of(&self.places.of(*vps), &links));
+        let found = expired.flat_map(|(vps, _)| ports_of(&self.server_dirs.of(*vps), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
     }
 
     /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
-    pub(super) fn prepare(&self, place: &InstanceDir) -> Result<(), Problem> {
-        let (_turn, path) = (held(&self.writing), place.folder.join(HOOK_FILE));
+    pub(super) fn prepare(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        let (_turn, path) = (held(&self.writing), server_dir.folder.join(HOOK_FILE));
         // A server without a folder cannot run, and must not fail the renewal of all leases.
-        if !place.folder.is_dir() {
+        if !server_dir.folder.is_dir() {
             return Ok(());
         }
-        if !self.leases.has_deadline(place.vps) {
+        if !self.leases.has_deadline(server_dir.vps) {
             return records::remove(&path).failed_to("remove the note of a lease");
         }
-        let paths = [&self.program, &self.places.directory].map(|path| path.as_os_str().as_encoded_bytes());
-        let text = [paths.join(&b'\n'), format!("\n{}\n", place.vps).into_bytes()].concat();
+        let paths = [&self.program, &self.server_dirs.directory].map(|path| path.as_os_str().as_encoded_bytes());
+        let text = [paths.join(&b'\n'), format!("\n{}\n", server_dir.vps).into_bytes()].concat();
         let written = records::provide(&path, &text);
         // The server may have been wiped meanwhile.
-        written.or_else(|problem| if place.folder.exists() { Err(problem) } else { Ok(()) })
+        written.or_else(|problem| if server_dir.folder.exists() { Err(problem) } else { Ok(()) })
     }
 
     /// Brings the files and ports of all servers in line with the saved leases.
     pub(super) fn settle(&self) -> Result<(), Problem> {
-        let places = self.places.all();
-        let prepared = places.iter().try_for_each(|place| self.prepare(place));
-        self.follow().and(self.detach_released(&places)).and(prepared).and(self.save_classifier())
+        let server_dirs = self.server_dirs.all();
+        let prepared = server_dirs.iter().try_for_each(|server_dir| self.prepare(server_dir));
+        self.follow().and(self.detach_released(&server_dirs)).and(prepared).and(self.save_classifier())
     }
 
     fn save_classifier(&self) -> Result<(), Problem> {
         let ids = held(&self.state).classifier.as_ref().map(|classifier| classifier.ids().clone());
         let Some(ids) = ids else { return Ok(()) };
         let text = serde_json::to_vec(&(leases::boot_id()?, ids)).failed_to("note the classifier")?;
-        records::provide(&self.places.directory.join(CLASSIFIER_FILE), &text)
+        records::provide(&self.server_dirs.directory.join(CLASSIFIER_FILE), &text)
     }
 
     /// Removes the classifiers of `port-up` and of earlier services where no lease needs them.
-    fn detach_released(&self, places: &[InstanceDir]) -> Result<(), Problem> {
+    fn detach_released(&self, server_dirs: &[ServerDir]) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        for place in places {
+        for server_dir in server_dirs {
             let mut state = held(&self.state);
-            if self.leases.has_deadline(place.vps) {
+            if self.leases.has_deadline(server_dir.vps) {
                 continue;
             }
-            for port in ports_of(place, &links) {
+            for port in ports_of(server_dir, &links) {
                 deadline::detach(port.number).failed_to("remove the deadline of a port")?;
                 state.attached.remove(&port.number);
                 state.classifier.iter_mut().for_each(|classifier| classifier.forget(port.number));
@@ -266,16 +266,16 @@ fn fail_closed(vps: VpsId, port: &Link, error: &std::io::Error) -> Result<(), Pr
     ports::unplug(port)
 }
 
-fn ports_of<'a>(place: &InstanceDir, links: &'a [Link]) -> Vec<&'a Link> {
-    let noted = PortFiles(&place.folder).ports(links);
+fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
+    let noted = PortFiles(&server_dir.folder).ports(links);
     if !noted.is_empty() {
         return noted;
     }
     // An earlier version has noted no ports.
-    guest(place).and_then(|guest| guest.ports(links).ok()).unwrap_or_default()
+    guest(server_dir).and_then(|guest| guest.ports(links).ok()).unwrap_or_default()
 }
 
-fn runs_without_script(place: &InstanceDir) -> bool {
-    let config = std::fs::read_to_string(place.folder.join("config")).unwrap_or_default();
-    (filter::lacks_script(&config) || PortFiles(&place.folder).has_old_script()) && guest(place).is_some()
+fn runs_without_script(server_dir: &ServerDir) -> bool {
+    let config = std::fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
+    (filter::lacks_script(&config) || PortFiles(&server_dir.folder).has_old_script()) && guest(server_dir).is_some()
 }

@@ -22,7 +22,7 @@ use rustix::termios::{Action, OptionalActions, tcflow, tcgetattr, tcsetattr};
 use super::Service;
 use super::session::Session;
 use super::test_boot::is_test_boot;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::lxc::attach::{self, Attached, Ending, RunningContainer, Streams};
 use crate::lxc::hang_up::HANG_UP_GRACE;
 use crate::lxc::invocation::Invocation;
@@ -35,19 +35,19 @@ impl Service {
     }
 
     /// The folder of a virtual machine that a user may enter.
-    pub(super) fn machine(&self, vps: VpsId) -> Result<InstanceDir, Problem> {
-        match self.places.of(vps) {
+    pub(super) fn machine(&self, vps: VpsId) -> Result<ServerDir, Problem> {
+        match self.server_dirs.of(vps) {
             _ if !self.is_machine(vps)? => Err(invalid("the server is no virtual machine of this host")),
-            place if is_test_boot(&place) => {
+            server_dir if is_test_boot(&server_dir) => {
                 Err(invalid("the server runs only for a restore test, which cannot be entered"))
             }
-            place => Ok(place),
+            server_dir => Ok(server_dir),
         }
     }
 
     pub(super) fn exec(&self, vps: VpsId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
-        let place = self.places.of(vps);
-        let Some(container) = RunningContainer::find(&place)? else {
+        let server_dir = self.server_dirs.of(vps);
+        let Some(container) = RunningContainer::find(&server_dir)? else {
             if self.is_machine(vps)? {
                 return match exec.command.is_empty() {
                     true => super::serial::serve(&self.machine(vps)?, session).map(|()| 0),
@@ -57,10 +57,10 @@ impl Service {
             self.container_volume(vps)?;
             return Err(invalid("the server does not run; start it first"));
         };
-        if is_test_boot(&place) {
+        if is_test_boot(&server_dir) {
             return Err(invalid("the server runs only for a restore test, which takes no commands"));
         }
-        let invocation = Invocation::new(exec, &Launch::read(&place.folder)?, &container.files()?)?;
+        let invocation = Invocation::new(exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
         session.accept()?;
         if let Some(warning) = &invocation.warning {
             send_message(session, exec, warning);

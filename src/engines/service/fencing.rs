@@ -72,7 +72,7 @@ impl Service {
     }
 
     fn instruct(&self, orders: Orders) -> Result<Findings, Problem> {
-        let (directory, agent) = (&self.places.directory, &self.fence_agent);
+        let (directory, agent) = (&self.server_dirs.directory, &self.fence_agent);
         let instruction = Instruction { orders, classifier: self.deadlines.classifier_ids() };
         let mut timeouts = held(&agent.timeouts);
         let mut answer = fence_agent::instruct(directory, &instruction);
@@ -111,7 +111,7 @@ impl Service {
             let text =
                 boot_id().and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
             let _saved_later =
-                text.and_then(|text| records::provide(&self.places.directory.join(FILE), &text));
+                text.and_then(|text| records::provide(&self.server_dirs.directory.join(FILE), &text));
         }
     }
 }

@@ -28,7 +28,7 @@ use super::locks::LockKind;
 use super::session::Session;
 use super::test_boot::is_test_boot;
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::lxc::attach::RunningContainer;
 use crate::problem::{failed, invalid, missing, quoted};
 use crate::volume::files::GuestFiles;
@@ -59,12 +59,12 @@ impl Service {
         if self.is_machine(file.vps)? {
             return super::agent::files::download(&self.machine(file.vps)?, file, session);
         }
-        let place = self.places.of(file.vps);
-        let files = self.guest_files(&place)?;
+        let server_dir = self.server_dirs.of(file.vps);
+        let files = self.guest_files(&server_dir)?;
         download::send(&files, file, session)?;
         // A wipe or a rollback takes files away under a download, which would then be incomplete.
         let root = |files: &GuestFiles| files.find(Path::new("/")).ok().map(|root| root.identity());
-        if self.guest_files(&place).is_ok_and(|now| root(&now) == root(&files)) {
+        if self.guest_files(&server_dir).is_ok_and(|now| root(&now) == root(&files)) {
             return Ok(());
         }
         Err(failed(format!("the server changed while {} was copied; try again", quoted(path.display()))))
@@ -94,25 +94,25 @@ impl Service {
         if self.is_machine(file.vps)? {
             return super::agent::files::upload(&self.machine(file.vps)?, file, session).map(|()| None);
         }
-        let (place, (pool, _)) = (self.places.of(file.vps), self.container_volume(file.vps)?);
+        let (server_dir, (pool, _)) = (self.server_dirs.of(file.vps), self.container_volume(file.vps)?);
         let epoch = self.fences.epoch(file.vps)?;
-        plan::check_target(&self.guest_files(&place)?, file)?;
+        plan::check_target(&self.guest_files(&server_dir)?, file)?;
         session.cancelling(|context| {
             let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
             let headroom = self.headroom(file.vps, &pool).unwrap_or(u64::MAX);
             session.accept()?;
             let spool = Spool::receive(folder.path(), file, session.input(), headroom)?;
             let _lock = self.locks.take(file.vps, LockKind::Volume, context)?;
-            self.finish_interrupted_work(&place);
+            self.finish_interrupted_work(&server_dir);
             // The server may have been started, stopped or wiped meanwhile.
-            let files = self.guest_files(&place)?;
+            let files = self.guest_files(&server_dir)?;
             // A move or a rollback stops the server in a new epoch. It may have taken its last
             // snapshot already, and would then remove the upload with this volume.
             if self.fences.epoch(file.vps)? != epoch {
                 return Err(failed("the server was moved or rolled back during the copy; try again"));
             }
             let plan = Plan::new(&files, file, &spool)?;
-            install::run(&place, &files, &plan, context).map(|()| Some(plan.replaced()))
+            install::run(&server_dir, &files, &plan, context).map(|()| Some(plan.replaced()))
         })
     }
 
@@ -126,19 +126,19 @@ impl Service {
     }
 
     /// Removes what an interrupted upload has staged. The caller holds the lock of the volume.
-    pub(super) fn remove_staged_files(&self, place: &InstanceDir) -> Result<(), Problem> {
-        if has_staged_files(place) {
-            install::remove_staged(place, &self.guest_files(place)?)
+    pub(super) fn remove_staged_files(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        if has_staged_files(server_dir) {
+            install::remove_staged(server_dir, &self.guest_files(server_dir)?)
         } else {
             Ok(())
         }
     }
 
     /// The files of a running container as it sees them, or else the files of its volume.
-    fn guest_files(&self, place: &InstanceDir) -> Result<GuestFiles, Problem> {
-        match RunningContainer::find(place)?.filter(|_| !is_test_boot(place)) {
+    fn guest_files(&self, server_dir: &ServerDir) -> Result<GuestFiles, Problem> {
+        match RunningContainer::find(server_dir)?.filter(|_| !is_test_boot(server_dir)) {
             Some(container) => container.files(),
-            None => GuestFiles::of_volume(&self.container_volume(place.vps)?.1),
+            None => GuestFiles::of_volume(&self.container_volume(server_dir.vps)?.1),
         }
     }
 }

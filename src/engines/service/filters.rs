@@ -9,9 +9,9 @@ use engine_protocol::{FilterReport, Isolation, PortVisits, RunConfig};
 use log_format::event::{Mac, Problem};
 use log_format::ids::VpsId;
 
-use super::{InstanceDirs, guest};
+use super::{ServerDirs, guest};
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::network::filter::access::Access;
 use crate::network::filter::kernel::{self, Kernel};
 use crate::network::filter::reports::Noticed;
@@ -32,7 +32,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) struct Filters {
-    places: InstanceDirs,
+    server_dirs: ServerDirs,
     table: Table,
     /// The lock also guards the table, and the files of all ports.
     state: Mutex<State>,
@@ -55,37 +55,37 @@ impl Drop for Starting<'_> {
 
 /// A server with the rules of its cards.
 struct Server {
-    place: InstanceDir,
+    server_dir: ServerDir,
     settings: Settings,
     cards: Vec<PortRules>,
 }
 
 impl Filters {
-    pub(super) fn new(places: &InstanceDirs) -> Self {
-        let isolation = records::read(&places.directory.join(ISOLATION_FILE))
+    pub(super) fn new(server_dirs: &ServerDirs) -> Self {
+        let isolation = records::read(&server_dirs.directory.join(ISOLATION_FILE))
             .inspect_err(|problem| tracing::warn!("guests are isolated again when the host asks: {problem}"));
         let state =
             State { isolation: isolation.ok().flatten().unwrap_or_default(), starting: BTreeSet::new() };
-        Self { places: places.clone(), table: kernel::table(&places.tag), state: Mutex::new(state) }
+        Self { server_dirs: server_dirs.clone(), table: kernel::table(&server_dirs.tag), state: Mutex::new(state) }
     }
 
     /// Writes what the ports of a server get as soon as its engine makes them.
     pub(super) fn prepare(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         definition: &RunConfig,
     ) -> Result<Starting<'_>, Problem> {
         let mut state = held(&self.state);
-        PortFiles(&place.folder).forget_last_run()?;
-        self.apply(&state.isolation, place, Settings::of(definition))?;
-        state.starting.insert(place.vps);
-        Ok(Starting(self, place.vps))
+        PortFiles(&server_dir.folder).forget_last_run()?;
+        self.apply(&state.isolation, server_dir, Settings::of(definition))?;
+        state.starting.insert(server_dir.vps);
+        Ok(Starting(self, server_dir.vps))
     }
 
     /// Gives a running server the filter of a definition; see [`Settings::following`].
-    pub(super) fn follow(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn follow(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
         filter::check(definition)?;
-        let (state, files) = (held(&self.state), PortFiles(&place.folder));
+        let (state, files) = (held(&self.state), PortFiles(&server_dir.folder));
         let old = files.settings().unwrap_or_else(|| Settings::of(definition));
         let new = old.following(definition);
         let links = netlink::links().failed_to("list the host's interfaces")?;
@@ -96,13 +96,13 @@ impl Filters {
                 ports::unplug(port)?;
             }
         }
-        self.apply(&state.isolation, place, new)
+        self.apply(&state.isolation, server_dir, new)
     }
 
     /// Changes the MAC address of a running server. Meanwhile its filter passes the old one too.
-    pub(super) fn set_mac(&self, place: &InstanceDir, guest: &dyn Guest, mac: Mac) -> Result<(), Problem> {
-        let Some(old) = PortFiles(&place.folder).settings() else { return guest.set_mac(mac) };
-        let apply = |settings| self.apply(&held(&self.state).isolation, place, settings);
+    pub(super) fn set_mac(&self, server_dir: &ServerDir, guest: &dyn Guest, mac: Mac) -> Result<(), Problem> {
+        let Some(old) = PortFiles(&server_dir.folder).settings() else { return guest.set_mac(mac) };
+        let apply = |settings| self.apply(&held(&self.state).isolation, server_dir, settings);
         apply(old.clone().with_mac(mac, false))?;
         let changed = guest.set_mac(mac);
         let applied = apply(if changed.is_ok() { old.with_mac(mac, true) } else { old });
@@ -110,10 +110,10 @@ impl Filters {
     }
 
     /// Lets a server that may call only at home send INVITEs to these URIs for a minute.
-    pub(super) fn spare(&self, place: &InstanceDir, uris: &[String]) -> Result<(), Problem> {
-        let cards = PortFiles(&place.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.cards);
+    pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
+        let cards = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|own| own.cards);
         cards.iter().flatten().try_for_each(|card| {
-            let script = rules::sparing(&self.table, &CardId::of(&place.folder, card.number), uris);
+            let script = rules::sparing(&self.table, &CardId::of(&server_dir.folder, card.number), uris);
             program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
         })
     }
@@ -122,7 +122,7 @@ impl Filters {
     pub(super) fn isolate(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
         let mut state = held(&self.state);
         if state.isolation != *isolation {
-            records::write(&self.places.directory.join(ISOLATION_FILE), isolation)?;
+            records::write(&self.server_dirs.directory.join(ISOLATION_FILE), isolation)?;
             state.isolation.clone_from(isolation);
             self.repair(&state)?;
         }
@@ -135,12 +135,12 @@ impl Filters {
         if noticed.is_empty() {
             return Ok(reports);
         }
-        for place in self.places.all() {
-            let Some(settings) = PortFiles(&place.folder).settings() else { continue };
+        for server_dir in self.server_dirs.all() {
+            let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
             let packets =
-                noticed.packets(&place.folder, &settings, &Access::of(isolation, place.vps, &settings))?;
-            if !packets.is_empty() && guest(&place).is_some() {
-                reports.push(FilterReport { vps: place.vps, packets });
+                noticed.packets(&server_dir.folder, &settings, &Access::of(isolation, server_dir.vps, &settings))?;
+            if !packets.is_empty() && guest(&server_dir).is_some() {
+                reports.push(FilterReport { vps: server_dir.vps, packets });
             }
         }
         Ok(reports)
@@ -148,13 +148,13 @@ impl Filters {
 
     /// Who has reached the ports of a server; `None` if it does not run, or its filter notes none.
     pub(super) fn visits(&self, vps: VpsId) -> Result<Option<PortVisits>, Problem> {
-        let place = self.places.of(vps);
-        let files = PortFiles(&place.folder);
+        let server_dir = self.server_dirs.of(vps);
+        let files = PortFiles(&server_dir.folder);
         let Some(settings) = files.settings() else { return Ok(None) };
-        if guest(&place).is_none() || files.is_unguarded() {
+        if guest(&server_dir).is_none() || files.is_unguarded() {
             return Ok(None);
         }
-        let found = visits::read(&self.table, &place.folder, &settings).failed_to("read a server's visitors")?;
+        let found = visits::read(&self.table, &server_dir.folder, &settings).failed_to("read a server's visitors")?;
         let phones = Access::of(&held(&self.state).isolation, vps, &settings).phones.to_vec();
         Ok(found.map(|found| PortVisits { phones, ..found }))
     }
@@ -187,15 +187,15 @@ impl Filters {
     fn repair(&self, state: &State) -> Result<(), Problem> {
         let (mut servers, mut ended, mut wanted, mut outcome) =
             (Vec::new(), Vec::new(), BTreeSet::new(), Ok(()));
-        for place in self.places.all() {
-            let Some(settings) = PortFiles(&place.folder).settings() else { continue };
-            if !state.starting.contains(&place.vps) && guest(&place).is_none() {
-                ended.push(place);
+        for server_dir in self.server_dirs.all() {
+            let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
+            if !state.starting.contains(&server_dir.vps) && guest(&server_dir).is_none() {
+                ended.push(server_dir);
                 continue;
             }
-            wanted.extend(settings.cards.iter().map(|card| CardId::of(&place.folder, card.number)));
+            wanted.extend(settings.cards.iter().map(|card| CardId::of(&server_dir.folder, card.number)));
             // A full disk must not keep the rules from the kernel.
-            let server = self.server(&state.isolation, &place, settings);
+            let server = self.server(&state.isolation, &server_dir, settings);
             outcome = outcome.and(server.save());
             servers.push(server);
         }
@@ -207,7 +207,7 @@ impl Filters {
         }
         let kernel = Kernel::read(&self.table)?;
         kernel.remove_others(&wanted)?;
-        let all_files = ended.iter().map(|place| PortFiles(&place.folder));
+        let all_files = ended.iter().map(|server_dir| PortFiles(&server_dir.folder));
         all_files
             .filter(|files| files.ports(&kernel.links).is_empty())
             .try_for_each(PortFiles::remove)
@@ -215,33 +215,33 @@ impl Filters {
     }
 
     /// Saves and loads the filter of one server. An observed server goes on without its rules.
-    fn apply(&self, isolation: &Isolation, place: &InstanceDir, settings: Settings) -> Result<(), Problem> {
+    fn apply(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> Result<(), Problem> {
         let needs_rules = settings.needs_rules();
-        match self.load(isolation, &[self.saved(isolation, place, settings)?]) {
+        match self.load(isolation, &[self.saved(isolation, server_dir, settings)?]) {
             Err(problem) if !needs_rules => {
-                tracing::warn!(vps = %place.vps, "a server runs without its filter: {problem}");
+                tracing::warn!(vps = %server_dir.vps, "a server runs without its filter: {problem}");
                 Ok(())
             }
             outcome => outcome,
         }
     }
 
-    fn server(&self, isolation: &Isolation, place: &InstanceDir, settings: Settings) -> Server {
-        let access = Access::of(isolation, place.vps, &settings);
+    fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> Server {
+        let access = Access::of(isolation, server_dir.vps, &settings);
         let cards = settings.cards.iter().map(|card| {
-            PortRules::new(&self.table, CardId::of(&place.folder, card.number), card, &settings, &access)
+            PortRules::new(&self.table, CardId::of(&server_dir.folder, card.number), card, &settings, &access)
         });
         let cards = cards.collect();
-        Server { place: place.clone(), settings, cards }
+        Server { server_dir: server_dir.clone(), settings, cards }
     }
 
     fn saved(
         &self,
         isolation: &Isolation,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         settings: Settings,
     ) -> Result<Server, Problem> {
-        let server = self.server(isolation, place, settings);
+        let server = self.server(isolation, server_dir, settings);
         server.save().map(|()| server)
     }
 
@@ -252,7 +252,7 @@ impl Filters {
         let has_inbound = outcome.is_ok() && self.table.has_egress;
         if let Err(problem) = &outcome {
             let [server] = servers else { return outcome };
-            tracing::warn!(vps = %server.place.vps, "cannot load a server's inbound rules: {problem}");
+            tracing::warn!(vps = %server.server_dir.vps, "cannot load a server's inbound rules: {problem}");
             outcome = self.provide(isolation, servers, PortRules::without_inbound);
         }
         for server in servers {
@@ -283,7 +283,7 @@ impl Filters {
 
 impl Server {
     fn files(&self) -> PortFiles<'_> {
-        PortFiles(&self.place.folder)
+        PortFiles(&self.server_dir.folder)
     }
 
     fn save(&self) -> Result<(), Problem> {

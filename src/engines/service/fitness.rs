@@ -40,7 +40,7 @@ impl Service {
         };
         bridges::check_all(definition)?;
         // A server that already runs here needs no further memory.
-        if *is_memory_checked && guest(&self.places.of(*vps)).is_none() {
+        if *is_memory_checked && guest(&self.server_dirs.of(*vps)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
         point.map_or(Ok(()), |point| self.check_point((*vps, point), &definition.pool, free, context))?;

@@ -15,7 +15,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 
 use super::Service;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::records::held;
 use crate::{console, lxc};
@@ -39,10 +39,10 @@ impl Floods {
         })
     }
 
-    pub(super) fn watch(&self, place: &InstanceDir) {
-        match inotify::add_watch(&self.renames, &place.folder, WatchFlags::MOVED_TO) {
-            Ok(watch) => drop(held(&self.watched).insert(watch, place.vps)),
-            Err(error) => tracing::warn!(vps = %place.vps, "a server's output is not limited: {error}"),
+    pub(super) fn watch(&self, server_dir: &ServerDir) {
+        match inotify::add_watch(&self.renames, &server_dir.folder, WatchFlags::MOVED_TO) {
+            Ok(watch) => drop(held(&self.watched).insert(watch, server_dir.vps)),
+            Err(error) => tracing::warn!(vps = %server_dir.vps, "a server's output is not limited: {error}"),
         }
     }
 
@@ -69,20 +69,20 @@ impl Floods {
 
 impl Service {
     pub(super) fn watch_output(self: &Arc<Self>) {
-        for place in self.places.all() {
-            self.floods.watch(&place);
+        for server_dir in self.server_dirs.all() {
+            self.floods.watch(&server_dir);
             // An earlier service may have ended during a flood.
-            lxc::slow_down_monitor(&place, false);
+            lxc::slow_down_monitor(&server_dir, false);
         }
         let mut slowed = BTreeMap::new();
         loop {
             for vps in self.floods.next() {
                 if slowed.insert(vps, Instant::now()).is_none() {
-                    lxc::slow_down_monitor(&self.places.of(vps), true);
+                    lxc::slow_down_monitor(&self.server_dirs.of(vps), true);
                 }
             }
             for (vps, _) in slowed.extract_if(.., |_, last| CALM_AFTER <= last.elapsed()) {
-                lxc::slow_down_monitor(&self.places.of(vps), false);
+                lxc::slow_down_monitor(&self.server_dirs.of(vps), false);
             }
         }
     }

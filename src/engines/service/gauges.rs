@@ -13,7 +13,7 @@ use super::locks::LockKind;
 use super::runs::LiveRun;
 use super::{Service, guest, health};
 use crate::card_names::CardNames;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::lxc::network_losses::{self, Losses, Mender};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -59,15 +59,15 @@ impl Service {
             held(&self.readings.0).retain(|vps, last| runs.get(vps).is_some_and(|run| run.id == last.run));
             let links = if runs.is_empty() { None } else { netlink::links().ok() };
             for (vps, run) in runs {
-                let place = self.places.of(vps);
+                let server_dir = self.server_dirs.of(vps);
                 let mender = menders.entry((vps, run.id)).or_default();
-                let found = links.as_ref().and_then(|links| connection(self, &place, &run, links, mender));
-                let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&place));
+                let found = links.as_ref().and_then(|links| connection(self, &server_dir, &run, links, mender));
+                let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
                 let last = held(&self.readings.0).get(&vps).map(|last| last.printed);
-                let printed = console::length(&place.folder);
+                let printed = console::length(&server_dir.folder);
                 let is_in_emergency =
-                    (last != Some(printed)).then(|| console::is_in_emergency(&place.folder));
-                let lacks_port_rules = PortFiles(&place.folder).is_unguarded();
+                    (last != Some(printed)).then(|| console::is_in_emergency(&server_dir.folder));
+                let lacks_port_rules = PortFiles(&server_dir.folder).is_unguarded();
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(vps).or_default();
                 if found == Some(Connection::Connected) || found == reading.found {
@@ -87,23 +87,23 @@ impl Service {
 /// Whether a server is on the network. A container gets back what its cards have lost.
 fn connection(
     service: &Service,
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     run: &LiveRun,
     links: &[Link],
     mender: &mut Mender,
 ) -> Option<Connection> {
-    let guest = guest(place)?;
+    let guest = guest(server_dir)?;
     let has_carriers = guest.ports(links).ok()?.iter().all(|port| port.has_carrier);
-    if !has_carriers || health::is_unplugged(place, guest.as_ref(), links) {
+    if !has_carriers || health::is_unplugged(server_dir, guest.as_ref(), links) {
         *mender = Mender::default();
         return Some(Connection::PortUnplugged);
     }
-    let cards = PortFiles(&place.folder).settings().map(|settings| settings.cards).unwrap_or_default();
+    let cards = PortFiles(&server_dir.folder).settings().map(|settings| settings.cards).unwrap_or_default();
     if run.engine != EngineKind::Lxc || cards.is_empty() {
         return Some(Connection::Connected);
     }
     let given = Vec::from_iter(cards.iter().flat_map(|card| card.addresses.iter().copied()));
-    let losses = Losses::of(run.id, &given, &CardNames::read(&place.folder))?;
+    let losses = Losses::of(run.id, &given, &CardNames::read(&server_dir.folder))?;
     // A guest may do without IPv6 beside its IPv4.
     let is_whole = cards.iter().all(|card| {
         let has_v4 = card.addresses.iter().any(|own| own.addr().is_ipv4());
@@ -112,9 +112,9 @@ fn connection(
     });
     // A request that changes the server's addresses holds this lock.
     if mender.is_due(losses)
-        && let Some(_lock) = service.locks.try_take(place.vps, LockKind::Power)
+        && let Some(_lock) = service.locks.try_take(server_dir.vps, LockKind::Power)
     {
-        network_losses::restore(place, guest.as_ref());
+        network_losses::restore(server_dir, guest.as_ref());
     }
     Some(if is_whole || !mender.has_tried() { Connection::Connected } else { Connection::AddressMissing })
 }

@@ -9,7 +9,7 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 
 use super::test_boot::is_test_boot;
 use super::{Service, guest};
-use crate::engine::{Guest, InstanceDir, Pause};
+use crate::engine::{Guest, ServerDir, Pause};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
@@ -23,9 +23,9 @@ use crate::{lxc, records};
 /// file.
 const BRIDGES_FILE: &str = "bridge";
 
-pub(super) fn record_bridges(place: &InstanceDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
+pub(super) fn record_bridges(server_dir: &ServerDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
     let bridges = definition.map(bridges_of).unwrap_or_default();
-    records::provide(&place.folder.join(BRIDGES_FILE), bridges.join("\n").as_bytes())
+    records::provide(&server_dir.folder.join(BRIDGES_FILE), bridges.join("\n").as_bytes())
 }
 
 fn bridges_of(definition: &RunConfig) -> Vec<String> {
@@ -34,36 +34,36 @@ fn bridges_of(definition: &RunConfig) -> Vec<String> {
 
 /// Removes an empty bridge file, since a killed service may have started the server without
 /// recording its bridge. The server is then treated like one that an earlier version started.
-pub(super) fn recover(place: &InstanceDir) {
-    if recorded_bridges(place).is_some_and(|names| names.is_empty()) {
-        let _stays_unwatched = fs::remove_file(place.folder.join(BRIDGES_FILE));
+pub(super) fn recover(server_dir: &ServerDir) {
+    if recorded_bridges(server_dir).is_some_and(|names| names.is_empty()) {
+        let _stays_unwatched = fs::remove_file(server_dir.folder.join(BRIDGES_FILE));
     }
 }
 
-fn recorded_bridges(place: &InstanceDir) -> Option<Vec<String>> {
-    Some(fs::read_to_string(place.folder.join(BRIDGES_FILE)).ok()?.lines().map(str::to_owned).collect())
+fn recorded_bridges(server_dir: &ServerDir) -> Option<Vec<String>> {
+    Some(fs::read_to_string(server_dir.folder.join(BRIDGES_FILE)).ok()?.lines().map(str::to_owned).collect())
 }
 
 /// The current state of a running server, including whether it is impaired.
-pub(super) fn running_state(place: &InstanceDir, guest: &dyn Guest) -> Running {
-    running_state_with_links(place, guest, netlink::links().ok().as_deref())
+pub(super) fn running_state(server_dir: &ServerDir, guest: &dyn Guest) -> Running {
+    running_state_with_links(server_dir, guest, netlink::links().ok().as_deref())
 }
 
-fn running_state_with_links(place: &InstanceDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
+fn running_state_with_links(server_dir: &ServerDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
     // The list of links may predate a start that has just finished, so a fresh one confirms it.
-    let is_cut = links.is_some_and(|links| is_unplugged(place, guest, links))
-        && netlink::links().is_ok_and(|links| is_unplugged(place, guest, &links));
-    let lacks_filter = PortFiles(&place.folder).needs_repair();
+    let is_cut = links.is_some_and(|links| is_unplugged(server_dir, guest, links))
+        && netlink::links().is_ok_and(|links| is_unplugged(server_dir, guest, &links));
+    let lacks_filter = PortFiles(&server_dir.folder).needs_repair();
     let state = guest.state();
     Running {
-        vps: place.vps,
+        vps: server_dir.vps,
         mac: state.mac,
         is_impaired: is_cut || lacks_filter || state.pause.is_some() || state.is_outdated,
     }
 }
 
-pub(super) fn is_unplugged(place: &InstanceDir, guest: &dyn Guest, links: &[Link]) -> bool {
-    match (recorded_bridges(place), guest.ports(links)) {
+pub(super) fn is_unplugged(server_dir: &ServerDir, guest: &dyn Guest, links: &[Link]) -> bool {
+    match (recorded_bridges(server_dir), guest.ports(links)) {
         (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
         (Some(bridges), Ok(found)) => {
             found.iter().zip(&bridges).any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge)))
@@ -78,15 +78,15 @@ impl Service {
     /// The state of all running servers. Machines are queried in parallel, so those that hang delay
     /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
-        let found = |place: InstanceDir| Some((guest(&place).filter(|_| !is_test_boot(&place))?, place));
-        let guests: Vec<_> = self.places.all().into_iter().filter_map(found).collect();
+        let found = |server_dir: ServerDir| Some((guest(&server_dir).filter(|_| !is_test_boot(&server_dir))?, server_dir));
+        let guests: Vec<_> = self.server_dirs.all().into_iter().filter_map(found).collect();
         let links = if guests.is_empty() { None } else { netlink::links().ok() };
-        let running_state = |(guest, place): &(Box<dyn Guest>, InstanceDir)| {
-            running_state_with_links(place, guest.as_ref(), links.as_deref())
+        let running_state = |(guest, server_dir): &(Box<dyn Guest>, ServerDir)| {
+            running_state_with_links(server_dir, guest.as_ref(), links.as_deref())
         };
         let runs = self.runs.live();
         let may_hang =
-            |place: &InstanceDir| runs.get(&place.vps).is_none_or(|run| run.engine == EngineKind::Qemu);
+            |server_dir: &ServerDir| runs.get(&server_dir.vps).is_none_or(|run| run.engine == EngineKind::Qemu);
         thread::scope(|scope| {
             let begin =
                 |server| thread::Builder::new().spawn_scoped(scope, move || running_state(server)).ok();
@@ -103,23 +103,23 @@ impl Service {
     /// Repairs a running server where needed: applies its settings, reattaches it and resumes it.
     pub(super) fn repair(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
         let plugged =
-            self.apply_changes(place, guest, definition).and_then(|()| plug_in(place, guest, definition));
-        self.update_files(place, definition);
+            self.apply_changes(server_dir, guest, definition).and_then(|()| plug_in(server_dir, guest, definition));
+        self.update_files(server_dir, definition);
         self.resume(guest, &definition.pool).and(plugged).and(self.nat.apply(definition))
     }
 
     fn apply_changes(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        self.filters.follow(place, definition)?;
+        self.filters.follow(server_dir, definition)?;
         if !guest.has_live_changes(definition) {
             return Ok(());
         }
@@ -127,31 +127,31 @@ impl Service {
         if definition.engine == EngineKind::Qemu {
             return guest.reconfigure(definition);
         }
-        restore_mac(place, guest)?;
+        restore_mac(server_dir, guest)?;
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         guest.reconfigure(definition)?;
-        tracing::info!(vps = %place.vps, "gave a running server its addresses and options");
-        record_bridges(place, Some(definition))?;
+        tracing::info!(vps = %server_dir.vps, "gave a running server its addresses and options");
+        record_bridges(server_dir, Some(definition))?;
         // Only now does the filter stop passing the addresses that the server has lost.
-        self.filters.follow(place, definition)
+        self.filters.follow(server_dir, definition)
     }
 
-    fn update_files(&self, place: &InstanceDir, definition: &RunConfig) {
+    fn update_files(&self, server_dir: &ServerDir, definition: &RunConfig) {
         let update = |volume: Option<std::path::PathBuf>| match (volume, definition.engine) {
             (Some(volume), EngineKind::Lxc) => {
-                lxc::update_files(place, &volume, definition);
+                lxc::update_files(server_dir, &volume, definition);
                 Ok(())
             }
             (Some(volume), EngineKind::Qemu) => {
-                iso::remove_if_ejected(&volume, definition).and(identity::note(place, &volume))
+                iso::remove_if_ejected(&volume, definition).and(identity::note(server_dir, &volume))
             }
             (None, _) => Ok(()),
         };
         if let Err(problem) =
-            self.pools.get(&definition.pool).and_then(|store| store.volume(place.vps)).and_then(update)
+            self.pools.get(&definition.pool).and_then(|store| store.volume(server_dir.vps)).and_then(update)
         {
-            tracing::warn!(vps = %place.vps, "cannot update a server's files: {problem}");
+            tracing::warn!(vps = %server_dir.vps, "cannot update a server's files: {problem}");
         }
     }
 
@@ -172,8 +172,8 @@ impl Service {
 }
 
 /// A reboot brings back the MAC address of the start, which the filter may no longer pass.
-fn restore_mac(place: &InstanceDir, guest: &dyn Guest) -> Result<(), Problem> {
-    let (state, settings) = (guest.state(), PortFiles(&place.folder).settings());
+fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem> {
+    let (state, settings) = (guest.state(), PortFiles(&server_dir.folder).settings());
     match settings.and_then(|settings| Some(settings.cards.first()?.mac)) {
         Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => guest.set_mac(given),
         Some(_) | None => Ok(()),
@@ -182,15 +182,15 @@ fn restore_mac(place: &InstanceDir, guest: &dyn Guest) -> Result<(), Problem> {
 
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
 /// `definition`, since a virtual machine keeps the cards that it was started with.
-fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
+fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
     let links = || netlink::links().failed_to("list the host's interfaces");
     let before = links()?;
-    if !is_unplugged(place, guest, &before) {
+    if !is_unplugged(server_dir, guest, &before) {
         return Ok(());
     }
-    let (noted, found) = (recorded_bridges(place), guest.ports(&before)?);
+    let (noted, found) = (recorded_bridges(server_dir), guest.ports(&before)?);
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
-    let files = PortFiles(&place.folder);
+    let files = PortFiles(&server_dir.folder);
     let cards = files.settings().map(|settings| settings.cards).unwrap_or_default();
     if found.len() != wanted.len() || cards.len() < found.len() {
         return Err(failed("the server has lost its network interface; stop it and start it again"));
@@ -199,8 +199,8 @@ fn plug_in(place: &InstanceDir, guest: &dyn Guest, definition: &RunConfig) -> Re
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
             bridges::ensure_all(definition.addresses().filter(|own| own.bridge.as_ref() == Some(bridge)))?;
             files.attach(card.number, &links()?, port, bridge)?;
-            tracing::info!(vps = %place.vps, %bridge, "plugged a server in again");
+            tracing::info!(vps = %server_dir.vps, %bridge, "plugged a server in again");
         }
     }
-    noted.map_or_else(|| record_bridges(place, Some(definition)), |_| Ok(()))
+    noted.map_or_else(|| record_bridges(server_dir, Some(definition)), |_| Ok(()))
 }

@@ -24,7 +24,7 @@ pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
 use super::{Service, guest, spawn_background};
 use crate::card_names::CardNames;
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::network::sip::round::{self, Answer, Leg, Target};
@@ -119,10 +119,10 @@ impl Service {
         }
         let process = Arc::clone(&run.pidfd);
         let _stays_unknown = spawn_background(self, move |service| {
-            let place = service.places.of(vps);
+            let server_dir = service.server_dirs.of(vps);
             thread::scope(|scope| {
                 let _is_asked_from_nearby =
-                    thread::Builder::new().spawn_scoped(scope, || link.open(&place, &card));
+                    thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &card));
                 wait_for(LINK_TIMEOUT, || link.is_settled());
                 let targets =
                     Vec::from_iter(link.target(&process, &card, port).map(|target| (number, target)));
@@ -142,7 +142,7 @@ impl Service {
     ) {
         let way = way_inside(&run.pidfd, Some(&card));
         let _stays_unknown = spawn_background(self, move |service| {
-            let name = CardNames::read(&service.places.of(vps).folder).name_of(card.number);
+            let name = CardNames::read(&service.server_dirs.of(vps).folder).name_of(card.number);
             let reply = way.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
@@ -156,10 +156,10 @@ impl Service {
         (number, replies): (usize, Replies),
     ) {
         let _stays_unknown = spawn_background(self, move |service| {
-            let place = service.places.of(vps);
+            let server_dir = service.server_dirs.of(vps);
             // A machine gets a new MAC address only at its next start.
-            let mac = guest(&place).and_then(|guest| guest.state().mac).unwrap_or(card.mac);
-            let port = ports::tap_name(&place.name, 0);
+            let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(card.mac);
+            let port = ports::tap_name(&server_dir.name, 0);
             let reply =
                 wake::as_guest(&port, (&card, mac), || Ok(resolve_gateway(&card, wake::STAND_IN_CARD)));
             let _too_late = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
@@ -169,7 +169,7 @@ impl Service {
     /// Puts a question to a server in a test boot. Fails if the host cannot make the way to it.
     pub(super) fn ask_isolated(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         probe: &HealthProbe,
     ) -> Result<HealthCheckResult, Problem> {
@@ -177,13 +177,13 @@ impl Service {
         let process = Arc::new(main.pidfd);
         let target = match (main.engine, probe) {
             (_, HealthProbe::Sip { card: Some(card), port }) => {
-                match self.way_to(place.vps, card) {
+                match self.way_to(server_dir.vps, card) {
                     // It has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
                     Err(problem) => return Err(problem),
                     Ok(_) => self
                         .private_links
-                        .of(place.vps, main.engine, main.identity.0, card)
+                        .of(server_dir.vps, main.engine, main.identity.0, card)
                         .target(&process, card, *port),
                 }
             }
@@ -192,7 +192,7 @@ impl Service {
             }
             (EngineKind::Lxc, HealthProbe::Command(line)) => {
                 return Ok(
-                    start_command(place, line.clone()).map_or(HealthCheckResult::Unknown, |own| await_command(own).0)
+                    start_command(server_dir, line.clone()).map_or(HealthCheckResult::Unknown, |own| await_command(own).0)
                 );
             }
             (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) | (_, HealthProbe::Gateway(_)) => None,
@@ -216,7 +216,7 @@ impl Service {
             return;
         }
         let work = move |service: &Arc<Self>| {
-            let (reply, overdue) = match start_command(&service.places.of(vps), line) {
+            let (reply, overdue) = match start_command(&service.server_dirs.of(vps), line) {
                 Ok(command) => await_command(command),
                 Err(_) => (HealthCheckResult::Unknown, None),
             };
@@ -275,10 +275,10 @@ fn resolve_gateway(card: &NicConfig, interface: &str) -> HealthCheckResult {
 }
 
 /// Starts a line as the container's root, without input or output.
-fn start_command(place: &InstanceDir, line: String) -> Result<Attached, Problem> {
-    let container = RunningContainer::find(place)?.ok_or_else(|| missing("the server has ended"))?;
+fn start_command(server_dir: &ServerDir, line: String) -> Result<Attached, Problem> {
+    let container = RunningContainer::find(server_dir)?.ok_or_else(|| missing("the server has ended"))?;
     let exec = Exec { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], ..Exec::default() };
-    let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
+    let invocation = Invocation::new(&exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
     let null = || {
         File::options().read(true).write(true).open("/dev/null").map(OwnedFd::from).failed_to("open /dev/null")
     };

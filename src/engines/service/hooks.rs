@@ -10,7 +10,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::Service;
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::lxc::attach::{self, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::problem::{IoContext, failed};
@@ -41,8 +41,8 @@ pub(super) struct Hook {
 
 impl Hook {
     /// The running container, if it has this hook.
-    pub(super) fn container(self, place: &InstanceDir) -> Option<RunningContainer> {
-        let container = RunningContainer::find(place).ok()??;
+    pub(super) fn container(self, server_dir: &ServerDir) -> Option<RunningContainer> {
+        let container = RunningContainer::find(server_dir).ok()??;
         container.files().ok()?.is_program(self.path).then_some(container)
     }
 }
@@ -58,53 +58,53 @@ impl Service {
     /// The caller holds the lock of the server's volume.
     pub(super) fn with_snapshot_hook(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         context: &CallContext,
         take_snapshot: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let Some(container) = container_with_hook(place) else { return take_snapshot() };
+        let Some(container) = container_with_hook(server_dir) else { return take_snapshot() };
         File::options()
             .create(true)
             .append(true)
-            .open(place.folder.join(HOOK_STARTED_MARKER))
+            .open(server_dir.folder.join(HOOK_STARTED_MARKER))
             .failed_to("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
-        let before = self.run_hook(place, container, (HOOK, &["before".to_owned()]), context);
+        let before = self.run_hook(server_dir, container, (HOOK, &["before".to_owned()]), context);
         let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
-        let after = self.run_due_hook(place);
+        let after = self.run_due_hook(server_dir);
         taken.and(after)
     }
 
     /// Runs the hook with `after`, if a run with `before` was started. This cannot be cancelled.
-    pub(super) fn run_due_hook(&self, place: &InstanceDir) -> Result<(), Problem> {
-        if !is_hook_due(place) {
+    pub(super) fn run_due_hook(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        if !is_hook_due(server_dir) {
             return Ok(());
         }
         let run = |container| {
-            self.run_hook(place, container, (HOOK, &["after".to_owned()]), &CallContext::default())
+            self.run_hook(server_dir, container, (HOOK, &["after".to_owned()]), &CallContext::default())
         };
-        let ended = container_with_hook(place).map(run).transpose();
-        let marker = place.folder.join(HOOK_STARTED_MARKER);
+        let ended = container_with_hook(server_dir).map(run).transpose();
+        let marker = server_dir.folder.join(HOOK_STARTED_MARKER);
         let noted = if ended.is_ok() { records::remove(&marker) } else { fs::write(marker, "failed") };
         ended.and(noted.failed_to("record the end of the snapshot hook"))
     }
 
     pub(super) fn run_hook(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         container: RunningContainer,
         (Hook { name, path }, arguments): (Hook, &[String]),
         context: &CallContext,
     ) -> Result<HookOutput, Problem> {
         let seconds =
-            records::read(&self.places.directory.join(LIMIT_FILE))?.unwrap_or(DEFAULT_LIMIT_SECONDS);
+            records::read(&self.server_dirs.directory.join(LIMIT_FILE))?.unwrap_or(DEFAULT_LIMIT_SECONDS);
         let exec = Exec { command: [&[path.to_owned()], arguments].concat(), ..Exec::default() };
         let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
-        let invocation = Invocation::new(&exec, &Launch::read(&place.folder)?, &container.files()?)?;
+        let invocation = Invocation::new(&exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
         let (mut output, streams) = HookOutput::new(&invocation).failed_to("make a pipe")?;
         let (hook, start) = (container.attach(&invocation, streams)?, Instant::now());
         let failure = |what: String, output: &HookOutput| {
-            failed(format!("the {name} `{called}` {what}{}", output.keep(place, &called)))
+            failed(format!("the {name} `{called}` {what}{}", output.keep(server_dir, &called)))
         };
         // An early return drops `hook`, which kills its processes.
         let mut is_open = true;
@@ -136,16 +136,16 @@ impl Service {
 }
 
 /// Whether the hook was started with `before`, and has not yet succeeded with `after`.
-pub(super) fn is_hook_due(place: &InstanceDir) -> bool {
-    place.folder.join(HOOK_STARTED_MARKER).exists()
+pub(super) fn is_hook_due(server_dir: &ServerDir) -> bool {
+    server_dir.folder.join(HOOK_STARTED_MARKER).exists()
 }
 
-pub(super) fn has_hook_failed(place: &InstanceDir) -> bool {
-    fs::metadata(place.folder.join(HOOK_STARTED_MARKER)).is_ok_and(|marker| marker.len() != 0)
+pub(super) fn has_hook_failed(server_dir: &ServerDir) -> bool {
+    fs::metadata(server_dir.folder.join(HOOK_STARTED_MARKER)).is_ok_and(|marker| marker.len() != 0)
 }
 
-pub(super) fn container_with_hook(place: &InstanceDir) -> Option<RunningContainer> {
-    HOOK.container(place)
+pub(super) fn container_with_hook(server_dir: &ServerDir) -> Option<RunningContainer> {
+    HOOK.container(server_dir)
 }
 
 impl HookOutput {
@@ -167,10 +167,10 @@ impl HookOutput {
 
     /// Adds the hook's output to that of its server, and returns the end of an error that says so.
     /// It may hold passwords, so only who may enter the server reads it.
-    fn keep(&self, place: &InstanceDir, called: &str) -> &'static str {
+    fn keep(&self, server_dir: &ServerDir, called: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!("\n--- `{called}` has failed, and printed: ---\n{}\n", text.trim_end());
-        let is_kept = !text.trim().is_empty() && console::append(&place.folder, lines.as_bytes()).is_ok();
+        let is_kept = !text.trim().is_empty() && console::append(&server_dir.folder, lines.as_bytes()).is_ok();
         if is_kept { "; `palisade server logs` shows what it has printed" } else { "" }
     }
 }

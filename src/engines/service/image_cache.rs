@@ -130,7 +130,7 @@ impl Service {
     }
 
     fn cache_records(&self, pool: &str) -> PathBuf {
-        self.places.directory.join(folder::CACHE).join(RECORDS_FOLDER).join(pool)
+        self.server_dirs.directory.join(folder::CACHE).join(RECORDS_FOLDER).join(pool)
     }
 }
 

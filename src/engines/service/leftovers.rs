@@ -11,7 +11,7 @@ use super::hooks::is_hook_due;
 use super::locks::LockKind;
 use super::{Service, spawn_background};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::lxc::hang_up::AbandonedCommand;
 
 impl Service {
@@ -19,19 +19,19 @@ impl Service {
     /// Call it before any request is served.
     pub(super) fn clean_up_leftovers(self: &Arc<Self>) -> Result<(), Problem> {
         let mut all_commands = AbandonedCommand::all();
-        for place in self.places.all() {
-            let commands: Vec<_> = all_commands.extract_if(.., |command| command.runs_in(&place)).collect();
-            if commands.is_empty() && !is_hook_due(&place) && !has_staged_files(&place) {
+        for server_dir in self.server_dirs.all() {
+            let commands: Vec<_> = all_commands.extract_if(.., |command| command.runs_in(&server_dir)).collect();
+            if commands.is_empty() && !is_hook_due(&server_dir) && !has_staged_files(&server_dir) {
                 continue;
             }
             spawn_background(self, move |service| {
-                let _lock = service.locks.take(place.vps, LockKind::Volume, &CallContext::default());
+                let _lock = service.locks.take(server_dir.vps, LockKind::Volume, &CallContext::default());
                 thread::scope(|scope| {
                     for command in &commands {
-                        let _started = thread::Builder::new().spawn_scoped(scope, || command.end(&place));
+                        let _started = thread::Builder::new().spawn_scoped(scope, || command.end(&server_dir));
                     }
                 });
-                service.finish_interrupted_work(&place);
+                service.finish_interrupted_work(&server_dir);
             })?;
         }
         Ok(())
@@ -39,11 +39,11 @@ impl Service {
 
     /// Removes the staged files of an interrupted upload, and runs a snapshot hook that is due with
     /// `after`. The caller holds the lock of the server's volume.
-    pub(super) fn finish_interrupted_work(&self, place: &InstanceDir) {
+    pub(super) fn finish_interrupted_work(&self, server_dir: &ServerDir) {
         for problem in
-            [self.remove_staged_files(place), self.run_due_hook(place)].into_iter().filter_map(Result::err)
+            [self.remove_staged_files(server_dir), self.run_due_hook(server_dir)].into_iter().filter_map(Result::err)
         {
-            tracing::warn!(vps = %place.vps, "cannot finish what an earlier service began: {problem}");
+            tracing::warn!(vps = %server_dir.vps, "cannot finish what an earlier service began: {problem}");
         }
     }
 }

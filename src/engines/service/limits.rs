@@ -10,7 +10,7 @@ use log_format::event::{EngineKind, Problem};
 
 use super::Service;
 use super::locks::LockKind;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::limits::Limits;
 use crate::{lxc, qemu};
 
@@ -20,22 +20,22 @@ const REBOOT_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 impl Service {
     /// Records the limits of a definition, and limits the server's disk. The caller holds the lock
     /// `Power`, and calls [`apply`] once the server runs.
-    pub(super) fn record_limits(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn record_limits(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
         let mut limits = Limits::of(definition);
         if limits.io_rate.is_some() && definition.engine == EngineKind::Lxc {
             match self.pools.get(&definition.pool).and_then(|store| store.devices()) {
                 Ok(devices) => limits.devices = devices,
-                Err(problem) => tracing::warn!(vps = %place.vps, "disk I/O is not limited: {problem}"),
+                Err(problem) => tracing::warn!(vps = %server_dir.vps, "disk I/O is not limited: {problem}"),
             }
         }
-        limits.write(place)?;
+        limits.write(server_dir)?;
         self.share_room(&definition.pool);
         Ok(())
     }
 
     /// Gives a running server the limits of a definition.
-    pub(super) fn change_limits(&self, place: &InstanceDir, definition: &RunConfig) -> Result<(), Problem> {
-        self.record_limits(place, definition).and_then(|()| apply(place))
+    pub(super) fn change_limits(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
+        self.record_limits(server_dir, definition).and_then(|()| apply(server_dir))
     }
 
     /// Applies the limits of every running server once, and again at each new boot of a container,
@@ -47,8 +47,8 @@ impl Service {
             for (vps, run) in self.runs.live() {
                 if former.get(&vps) != Some(&run.id) {
                     let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
-                    let place = self.places.of(vps);
-                    warn_of(&place, apply(&place));
+                    let server_dir = self.server_dirs.of(vps);
+                    warn_of(&server_dir, apply(&server_dir));
                 }
                 boots.insert(vps, run.id);
             }
@@ -58,13 +58,13 @@ impl Service {
 }
 
 /// Gives a server its recorded limits, if it runs.
-pub(super) fn apply(place: &InstanceDir) -> Result<(), Problem> {
-    lxc::limits::apply(place).and(qemu::throttle::apply(place))
+pub(super) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
+    lxc::limits::apply(server_dir).and(qemu::throttle::apply(server_dir))
 }
 
 /// Logs a failure. A limit that the kernel refuses must not keep a telephone system from running.
-pub(super) fn warn_of(place: &InstanceDir, applied: Result<(), Problem>) {
+pub(super) fn warn_of(server_dir: &ServerDir, applied: Result<(), Problem>) {
     if let Err(problem) = applied {
-        tracing::warn!(vps = %place.vps, "a limit of the server does not apply: {problem}");
+        tracing::warn!(vps = %server_dir.vps, "a limit of the server does not apply: {problem}");
     }
 }

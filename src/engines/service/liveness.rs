@@ -46,7 +46,7 @@ impl Service {
         for own in &mut servers {
             own.gauges = runs.get(&own.vps).map(|run| self.gauges_of(own.vps, run)).unwrap_or_default();
             own.memory_kills =
-                own.run_millis.and_then(|run| self.runs.memory_kills(&self.places.of(own.vps), run));
+                own.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(own.vps), run));
             own.pause = own
                 .pause
                 .or((own.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
@@ -89,14 +89,14 @@ impl Service {
 
     fn record_run(&self, vps: VpsId) {
         if let Some(_lock) = self.locks.try_take(vps, LockKind::Power) {
-            self.runs.record(&self.places.of(vps));
+            self.runs.record(&self.server_dirs.of(vps));
         }
     }
 
     fn record_unwatched_runs(&self) {
         let live = self.runs.live();
-        let unwatched = self.places.all().into_iter().filter(|place| !live.contains_key(&place.vps));
-        unwatched.for_each(|place| self.record_run(place.vps));
+        let unwatched = self.server_dirs.all().into_iter().filter(|server_dir| !live.contains_key(&server_dir.vps));
+        unwatched.for_each(|server_dir| self.record_run(server_dir.vps));
     }
 
     fn check_freeze(&self, vps: VpsId, run: &LiveRun) {
@@ -170,7 +170,7 @@ impl Service {
         let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
         for (vps, _) in paused.filter(|(vps, _)| self.fences.pool_of(*vps).as_deref() == Some(pool)) {
             let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { continue };
-            let Some(guest) = guest(&self.places.of(vps)) else { continue };
+            let Some(guest) = guest(&self.server_dirs.of(vps)) else { continue };
             match self.require_lease(vps).and_then(|()| self.resume(guest.as_ref(), pool)) {
                 Ok(()) => tracing::info!(%vps, "continued a machine whose pool has room again"),
                 Err(problem) if problem.code == ProblemCode::NoSpace => {}

@@ -58,6 +58,6 @@ impl Service {
     fn describe_machine(&self, vps: VpsId) -> Result<(Hardware, std::path::PathBuf), Problem> {
         let (_, volume) =
             self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume here")))?;
-        Ok((hardware::describe(&self.places.of(vps), &volume)?, volume))
+        Ok((hardware::describe(&self.server_dirs.of(vps), &volume)?, volume))
     }
 }

@@ -13,7 +13,7 @@ use crate::problem::{IoContext, missing};
 
 impl Service {
     pub(super) fn send_output(&self, vps: VpsId, follows: bool, session: &Session) -> Result<(), Problem> {
-        let folder = self.places.of(vps).folder;
+        let folder = self.server_dirs.of(vps).folder;
         self.find_volume(vps)?.ok_or_else(|| missing(format!("{vps} has no volume on this host")))?;
         session.accept()?;
         let (mut reader, mut out) =

@@ -146,7 +146,7 @@ impl Service {
     fn announce(&self, vps: VpsId) {
         // A request that holds the lock either announces the server itself, or stops it.
         let Some(_lock) = self.locks.try_take(vps, LockKind::Power) else { return };
-        let Some(guest) = guest(&self.places.of(vps)) else { return };
+        let Some(guest) = guest(&self.server_dirs.of(vps)) else { return };
         tracing::info!(%vps, "plugged in a server whose lease had run out");
         self.announcer.begin(vps, guest.as_ref());
     }

@@ -26,7 +26,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         let may_create = matches!(request, RepositoryRequest::Tidy { may_create: true, .. });
         let pools = may_create.then(|| self.pools.survey().into_iter().map(|pool| pool.location).collect());
-        let repository = Repository::open(access, &self.places.directory, pools, context)?;
+        let repository = Repository::open(access, &self.server_dirs.directory, pools, context)?;
         match request {
             RepositoryRequest::Tidy { expired, may_create, maintenance } => {
                 Ok(match repository.tidy(&expired, may_create, maintenance)? {
@@ -64,7 +64,7 @@ impl Service {
         request: RepositorySession,
         session: &Session,
     ) -> Result<(), Problem> {
-        let directory = &self.places.directory;
+        let directory = &self.server_dirs.directory;
         match request {
             RepositorySession::Download(pool, file, point) => {
                 self.download_fetched((&pool, &file), session, |draft, path, context| {
@@ -111,7 +111,7 @@ impl Service {
             password: None,
             setup,
             reader: self.user,
-            cache: &self.places.directory.join(folder::CACHE),
+            cache: &self.server_dirs.directory.join(folder::CACHE),
         };
         self.make_volume((fence, pool), &draft, &source, context)
     }

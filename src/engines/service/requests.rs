@@ -16,7 +16,7 @@ use super::{
     ENGINES, Service, checks, clean_up, engine, folder, guest, health, hooks, limits, migration, runs,
 };
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir, VolumeSource};
+use crate::engine::{Guest, ServerDir, VolumeSource};
 use crate::images::catalogue;
 use crate::network::filter::PortFiles;
 use crate::network::guard::services_in_use;
@@ -78,7 +78,7 @@ impl Service {
             EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
             EngineRequest::MakeVolume { fence, pool, ref contents, password, ref setup } => {
-                let (cache, password) = (&self.places.directory.join(folder::CACHE), password.as_ref());
+                let (cache, password) = (&self.server_dirs.directory.join(folder::CACHE), password.as_ref());
                 let source = VolumeSource { contents, password, setup, reader: self.user, cache };
                 let draft = || self.make_draft(fence.vps, &pool, &source, context);
                 self.make_volume((fence, &pool), &draft, &source, context)?;
@@ -208,21 +208,21 @@ impl Service {
     fn start(&self, fence: Fence, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
         self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
-        let place = self.places.of(fence.vps);
-        migration::take_back(&place, fence)?;
-        if is_test_boot(&place) {
-            end_test_boot(&place)?;
+        let server_dir = self.server_dirs.of(fence.vps);
+        migration::take_back(&server_dir, fence)?;
+        if is_test_boot(&server_dir) {
+            end_test_boot(&server_dir)?;
         }
         self.attach_for_start(fence, definition)?;
-        let guest = match guest(&place) {
+        let guest = match guest(&server_dir) {
             Some(guest) => {
-                limits::warn_of(&place, self.change_limits(&place, definition));
-                self.repair(&place, guest.as_ref(), definition).map(|()| guest)?
+                limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
+                self.repair(&server_dir, guest.as_ref(), definition).map(|()| guest)?
             }
             None => self.boot(fence, definition)?,
         };
         self.take_over_deadlines(fence.vps);
-        Ok(self.announce_and_get_state(&place, guest.as_ref(), definition))
+        Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
     /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
@@ -243,29 +243,29 @@ impl Service {
         context: &CallContext,
     ) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        let place = self.places.of(fence.vps);
-        let guest = guest(&place).filter(|_| !is_test_boot(&place));
+        let server_dir = self.server_dirs.of(fence.vps);
+        let guest = guest(&server_dir).filter(|_| !is_test_boot(&server_dir));
         let guest = guest.ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
-        migration::take_back(&place, fence)?;
-        let limited = self.change_limits(&place, definition);
-        self.repair(&place, guest.as_ref(), definition).and(limited)?;
+        migration::take_back(&server_dir, fence)?;
+        let limited = self.change_limits(&server_dir, definition);
+        self.repair(&server_dir, guest.as_ref(), definition).and(limited)?;
         self.take_over_deadlines(fence.vps);
-        Ok(self.announce_and_get_state(&place, guest.as_ref(), definition))
+        Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
     pub(super) fn boot(&self, fence: Fence, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
-        let (place, store) = (self.places.of(fence.vps), self.store_for(definition)?);
+        let (server_dir, store) = (self.server_dirs.of(fence.vps), self.store_for(definition)?);
         // Record how the last run has ended, before the start removes its log.
-        self.runs.record(&place);
+        self.runs.record(&server_dir);
         // Check the bridges first: a host retries while one is missing, and a store call is costly.
         bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
-        let no_volume = || missing(format!("{} has no volume in the pool {pool}", place.vps));
-        let volume = store.volume(place.vps)?.ok_or_else(no_volume)?;
+        let no_volume = || missing(format!("{} has no volume in the pool {pool}", server_dir.vps));
+        let volume = store.volume(server_dir.vps)?.ok_or_else(no_volume)?;
         // Record the volume again if root deleted the fence file: a wipe removes only a recorded
         // one.
         self.fences.record_use(fence, &definition.pool)?;
-        self.boot_with(fence, definition, || engine(definition.engine).start(&place, definition, &volume))
+        self.boot_with(fence, definition, || engine(definition.engine).start(&server_dir, definition, &volume))
     }
 
     /// Prepares the host for a server, and calls `start`.
@@ -275,27 +275,27 @@ impl Service {
         definition: &RunConfig,
         start: impl FnOnce() -> Result<Box<dyn Guest>, Problem>,
     ) -> Result<Box<dyn Guest>, Problem> {
-        let place = self.places.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.vps);
         bridges::ensure_all(definition.addresses())?;
         let _reported_to_the_host = self.router.follow();
         self.nat.apply(definition)?;
-        fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
+        fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
         self.shutdown.allow_start()?;
-        self.deadlines.prepare(&place)?;
-        self.floods.watch(&place);
-        self.record_limits(&place, definition)?;
-        health::record_bridges(&place, None)?;
-        let _starting = self.filters.prepare(&place, definition)?;
+        self.deadlines.prepare(&server_dir)?;
+        self.floods.watch(&server_dir);
+        self.record_limits(&server_dir, definition)?;
+        health::record_bridges(&server_dir, None)?;
+        let _starting = self.filters.prepare(&server_dir, definition)?;
         let began = since_boot();
-        records::remove(&place.folder.join(lxc::log::FILE)).failed_to("remove the log of the last run")?;
+        records::remove(&server_dir.folder.join(lxc::log::FILE)).failed_to("remove the log of the last run")?;
         let started = start();
-        if !is_test_boot(&place) {
-            self.runs.record_start(&place, began);
+        if !is_test_boot(&server_dir) {
+            self.runs.record_start(&server_dir, began);
         }
-        let guest = started.map_err(|problem| PortFiles(&place.folder).explain(problem))?;
-        limits::warn_of(&place, limits::apply(&place));
-        self.places.update_dhcp(&place);
-        if let Err(problem) = health::record_bridges(&place, Some(definition)) {
+        let guest = started.map_err(|problem| PortFiles(&server_dir.folder).explain(problem))?;
+        limits::warn_of(&server_dir, limits::apply(&server_dir));
+        self.server_dirs.update_dhcp(&server_dir);
+        if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {
             tracing::warn!(vps = %fence.vps, "cannot watch a server's port: {problem}");
         }
         Ok(guest)
@@ -303,41 +303,41 @@ impl Service {
 
     /// Stops a server. This cannot be cancelled, so that the kill always follows the stop signal.
     fn stop(&self, fence: Fence, grace: Duration) -> Result<EngineResponse, Problem> {
-        let place = self.places.of(fence.vps);
+        let server_dir = self.server_dirs.of(fence.vps);
         self.fences.admit(fence)?;
         // An earlier stop with more grace has signalled the server, and holds the lock.
-        let stopping = guest(&place).filter(|_| self.runs.is_stopping(fence.vps));
+        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(fence.vps));
         let hastened = stopping
             .map(|guest| guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended())))
             .transpose()?;
         let _lock = self.lock(fence, LockKind::Power, &CallContext::default())?;
-        migration::take_back(&place, fence)?;
-        if guest(&place).is_none() {
+        migration::take_back(&server_dir, fence)?;
+        if guest(&server_dir).is_none() {
             self.record_found_volume(fence)?;
         }
-        self.stop_locked(&place, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
+        self.stop_locked(&server_dir, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
     }
 
     /// Stops a server whose power lock the caller holds; `None` if it was not running.
-    pub(super) fn stop_locked(&self, place: &InstanceDir, grace: Duration) -> Result<Option<Stop>, Problem> {
-        self.runs.expect_end(place.vps);
-        runs::remove_record(place);
-        let stop = guest(place).map(|guest| self.minding_full_ceph(place, grace, || guest.stop(grace)));
+    pub(super) fn stop_locked(&self, server_dir: &ServerDir, grace: Duration) -> Result<Option<Stop>, Problem> {
+        self.runs.expect_end(server_dir.vps);
+        runs::remove_record(server_dir);
+        let stop = guest(server_dir).map(|guest| self.minding_full_ceph(server_dir, grace, || guest.stop(grace)));
         let stop = stop.transpose()?;
-        self.runs.forget(place);
-        clean_up(place);
-        self.places.update_dhcp(place);
-        self.flush_image(place.vps);
+        self.runs.forget(server_dir);
+        clean_up(server_dir);
+        self.server_dirs.update_dhcp(server_dir);
+        self.flush_image(server_dir.vps);
         Ok(stop)
     }
 
     fn set_mac(&self, fence: Fence, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
         let _lock = self.lock(fence, LockKind::Power, context)?;
-        let place = self.places.of(fence.vps);
-        let guest = guest(&place).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
-        self.filters.set_mac(&place, guest.as_ref(), mac)?;
+        let server_dir = self.server_dirs.of(fence.vps);
+        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", fence.vps)))?;
+        self.filters.set_mac(&server_dir, guest.as_ref(), mac)?;
         self.announcer.enqueue(fence.vps);
-        Ok(health::running_state(&place, guest.as_ref()))
+        Ok(health::running_state(&server_dir, guest.as_ref()))
     }
 
     /// A server with a hook may have data in its memory, which only the hook writes.
@@ -350,7 +350,7 @@ impl Service {
         self.fences.admit(fence)?;
         let found = self.find_volume(fence.vps)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        let has_hook = hooks::container_with_hook(&self.places.of(fence.vps)).is_some();
+        let has_hook = hooks::container_with_hook(&self.server_dirs.of(fence.vps)).is_some();
         Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(fence.vps, point, round)?))
     }
 
@@ -366,21 +366,21 @@ impl Service {
         }
         let found = self.find_volume(fence.vps).map_err(unproven)?;
         let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", fence.vps)))?;
-        let place = self.places.of(fence.vps);
-        self.finish_interrupted_work(&place);
-        let take = || engine(store.kind().engine()).snapshot(&place, store.as_ref(), point, context);
-        self.with_snapshot_hook(&place, context, take).map_err(unproven)
+        let server_dir = self.server_dirs.of(fence.vps);
+        self.finish_interrupted_work(&server_dir);
+        let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
+        self.with_snapshot_hook(&server_dir, context, take).map_err(unproven)
     }
 
     fn announce_and_get_state(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Running {
         if definition.card.is_some() {
-            self.announcer.begin(place.vps, guest);
+            self.announcer.begin(server_dir.vps, guest);
         }
-        health::running_state(place, guest)
+        health::running_state(server_dir, guest)
     }
 }

@@ -67,7 +67,7 @@ impl Service {
                 }
             }
         }
-        if guest(&self.places.of(vps)).is_some() {
+        if guest(&self.server_dirs.of(vps)).is_some() {
             return Err(invalid(format!("{vps} runs, so its volume cannot be replaced; stop it first")));
         }
         let checked = check()?;
@@ -99,7 +99,7 @@ impl Service {
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,
-            cache: &self.places.directory.join(folder::CACHE),
+            cache: &self.server_dirs.directory.join(folder::CACHE),
         };
         engine(store.kind().engine()).fill(draft, &source, context)?;
         self.fences.admit(fence)?;

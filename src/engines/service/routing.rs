@@ -13,7 +13,7 @@ use engine_protocol::{Claim, Routing, RoutingReport};
 use log_format::event::Problem;
 
 use self::hooks::Hooks;
-use super::{InstanceDirs, Service, folder};
+use super::{ServerDirs, Service, folder};
 use crate::network::filter::PortFiles;
 use crate::network::routing::announced::{Announced, Term};
 use crate::network::routing::{self, Kernel, tunnels};
@@ -41,14 +41,14 @@ pub(super) struct Router {
 }
 
 impl Router {
-    pub(super) fn open(places: &InstanceDirs) -> Self {
-        let path = places.directory.join(FILE);
+    pub(super) fn open(server_dirs: &ServerDirs) -> Self {
+        let path = server_dirs.directory.join(FILE);
         Self {
             // The host sends it again, if a power cut has damaged the record.
             wanted: Mutex::new(records::read(&path).ok().flatten().map(Arc::new)),
             path,
-            kernel: Mutex::new(Kernel::new(&places.tag, places.directory.join(KEY_FILE))),
-            hooks: Mutex::new(Hooks::new(places.directory.join(folder::HOOKS))),
+            kernel: Mutex::new(Kernel::new(&server_dirs.tag, server_dirs.directory.join(KEY_FILE))),
+            hooks: Mutex::new(Hooks::new(server_dirs.directory.join(folder::HOOKS))),
             unannounced: Mutex::default(),
         }
     }
@@ -127,7 +127,7 @@ impl Service {
             return Ok(());
         }
         self.runs.live().into_iter().try_for_each(|(vps, run)| {
-            tunnels::follow_mtu(PortFiles(&self.places.of(vps).folder), &run.pidfd, &links)
+            tunnels::follow_mtu(PortFiles(&self.server_dirs.of(vps).folder), &run.pidfd, &links)
         })
     }
 

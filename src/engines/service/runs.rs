@@ -24,8 +24,8 @@ use self::history::{History, Run};
 use self::machines::Follower;
 use self::oom::OomKills;
 use super::test_boot::is_test_boot;
-use super::{InstanceDirs, guest};
-use crate::engine::{Guest, InstanceDir, MainProcess};
+use super::{ServerDirs, guest};
+use crate::engine::{Guest, ServerDir, MainProcess};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::records::{self, held};
@@ -84,13 +84,13 @@ impl Entry {
 
 impl Runs {
     /// Takes over the histories of an earlier service. Nothing is recorded yet.
-    pub(super) fn open(places: &InstanceDirs) -> Result<Self, Problem> {
+    pub(super) fn open(server_dirs: &ServerDirs) -> Result<Self, Problem> {
         let boot = super::leases::boot_id()?;
-        let saved = |place: InstanceDir| {
-            let (its_boot, history): (String, History) = records::read(&place.folder.join(FILE)).ok()??;
-            (its_boot == boot).then(|| (place.vps, Entry { history, ..Entry::default() }))
+        let saved = |server_dir: ServerDir| {
+            let (its_boot, history): (String, History) = records::read(&server_dir.folder.join(FILE)).ok()??;
+            (its_boot == boot).then(|| (server_dir.vps, Entry { history, ..Entry::default() }))
         };
-        let table = Mutex::new(places.all().into_iter().filter_map(saved).collect());
+        let table = Mutex::new(server_dirs.all().into_iter().filter_map(saved).collect());
         let ends = epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
         Ok(Self { boot, table, ends, oom_kills: Mutex::new(OomKills::open()) })
     }
@@ -137,8 +137,8 @@ impl Runs {
     }
 
     /// The last program that was killed for lack of memory in a run of this length.
-    pub(super) fn memory_kills(&self, place: &InstanceDir, run_millis: u64) -> Option<MemoryKills> {
-        held(&self.oom_kills).last_in(&place.name).filter(|kills| kills.ago_millis < run_millis)
+    pub(super) fn memory_kills(&self, server_dir: &ServerDir, run_millis: u64) -> Option<MemoryKills> {
+        held(&self.oom_kills).last_in(&server_dir.name).filter(|kills| kills.ago_millis < run_millis)
     }
 
     /// Waits until the process of a run ends, or the time is over.
@@ -168,50 +168,50 @@ impl Runs {
     }
 
     /// Forgets a server that was stopped or wiped.
-    pub(super) fn forget(&self, place: &InstanceDir) {
-        held(&self.table).remove(&place.vps);
-        remove_record(place);
+    pub(super) fn forget(&self, server_dir: &ServerDir) {
+        held(&self.table).remove(&server_dir.vps);
+        remove_record(server_dir);
     }
 
     /// Compares a server with the table, and records the end of a run and the begin of another.
-    pub(super) fn record(self: &Arc<Self>, place: &InstanceDir) {
-        let guest = guest(place).filter(|_| !is_test_boot(place));
+    pub(super) fn record(self: &Arc<Self>, server_dir: &ServerDir) {
+        let guest = guest(server_dir).filter(|_| !is_test_boot(server_dir));
         let main = guest.as_ref().map(|guest| guest.main_process());
         // LXC is starting, rebooting or clearing away the container.
         let is_changing = matches!(main, Some(None));
         let (known, is_watched) = {
             let mut table = held(&self.table);
-            if guest.is_none() && !table.contains_key(&place.vps) {
+            if guest.is_none() && !table.contains_key(&server_dir.vps) {
                 return;
             }
-            let entry = table.entry(place.vps).or_default();
+            let entry = table.entry(server_dir.vps).or_default();
             entry.is_due = is_changing;
             (entry.history.run, entry.live.is_some())
         };
         match (guest.zip(main.flatten()), known) {
             _ if is_changing => return,
             (Some((_, main)), Some(known)) if is_watched && known.process == main.identity => {}
-            (Some((guest, main)), _) => self.record_run(place, guest, main, known),
-            (None, Some(known)) => self.record_end(place, known),
+            (Some((guest, main)), _) => self.record_run(server_dir, guest, main, known),
+            (None, Some(known)) => self.record_end(server_dir, known),
             (None, None) => return,
         }
-        self.save(place);
+        self.save(server_dir);
     }
 
     /// Records what a start has led to. A container may have ended before it was seen to run.
-    pub(super) fn record_start(self: &Arc<Self>, place: &InstanceDir, began: Duration) {
-        self.record(place);
-        let has_run = held(&self.table).get(&place.vps).is_some_and(|entry| entry.history.run.is_some());
-        if let Some(id) = (!has_run).then(|| lxc::log::first_process(&place.folder)).flatten() {
+    pub(super) fn record_start(self: &Arc<Self>, server_dir: &ServerDir, began: Duration) {
+        self.record(server_dir);
+        let has_run = held(&self.table).get(&server_dir.vps).is_some_and(|entry| entry.history.run.is_some());
+        if let Some(id) = (!has_run).then(|| lxc::log::first_process(&server_dir.folder)).flatten() {
             let run = Run { engine: EngineKind::Lxc, process: (id, began), began, is_reboot: false };
-            self.edit(place.vps, |entry| entry.history.run = Some(run));
-            self.record(place);
+            self.edit(server_dir.vps, |entry| entry.history.run = Some(run));
+            self.record(server_dir);
         }
     }
 
     fn record_run(
         self: &Arc<Self>,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: Box<dyn Guest>,
         main: MainProcess,
         known: Option<Run>,
@@ -221,8 +221,8 @@ impl Runs {
         // A start records the end of the last run first, so another process means a reboot.
         let has_rebooted = known.is_some_and(|known| known.process.0 != id);
         let last_output = has_rebooted.then(|| {
-            lxc::log::limit(&place.folder);
-            console::last_lines(&place.folder)
+            lxc::log::limit(&server_dir.folder);
+            console::last_lines(&server_dir.folder)
         });
         let pidfd = Arc::new(pidfd);
         let live = LiveRun {
@@ -232,7 +232,7 @@ impl Runs {
             freezer_files: freezer_files.into(),
             pause: None,
         };
-        self.edit(place.vps, |entry| {
+        self.edit(server_dir.vps, |entry| {
             match last_output {
                 Some(last_output) => entry.history.reboot(run, last_output),
                 None => entry.history.run = known.filter(|known| known.process == run.process).or(Some(run)),
@@ -243,21 +243,21 @@ impl Runs {
         let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
             .failed_to("watch a process");
         if watched.is_ok() && engine == EngineKind::Qemu {
-            let follower = machines::follow(Arc::clone(self), place.clone(), (guest, run));
-            watched = follower.map(|follower| self.edit(place.vps, |entry| entry.follower = Some(follower)));
+            let follower = machines::follow(Arc::clone(self), server_dir.clone(), (guest, run));
+            watched = follower.map(|follower| self.edit(server_dir.vps, |entry| entry.follower = Some(follower)));
         }
         if let Err(problem) = watched {
-            tracing::warn!(vps = %place.vps, "cannot follow a server's run: {problem}");
-            self.edit(place.vps, |entry| (entry.live, entry.is_due) = (None, true));
+            tracing::warn!(vps = %server_dir.vps, "cannot follow a server's run: {problem}");
+            self.edit(server_dir.vps, |entry| (entry.live, entry.is_due) = (None, true));
         }
     }
 
-    fn record_end(&self, place: &InstanceDir, run: Run) {
+    fn record_end(&self, server_dir: &ServerDir, run: Run) {
         let (id, (ended, follower)) =
-            (run.process.0, self.edit(place.vps, |entry| (entry.ended.take(), entry.follower.take())));
+            (run.process.0, self.edit(server_dir.vps, |entry| (entry.ended.take(), entry.follower.take())));
         let (mut cause, last_output) = match run.engine {
             EngineKind::Lxc => {
-                (lxc::log::cause_of_end(&place.folder, id), console::last_lines(&place.folder))
+                (lxc::log::cause_of_end(&server_dir.folder, id), console::last_lines(&server_dir.folder))
             }
             EngineKind::Qemu => follower
                 .filter(|follower| wait_for(LAST_EVENTS_TIMEOUT, || follower.is_finished()))
@@ -265,10 +265,10 @@ impl Runs {
                 .unwrap_or((ExitCause::Unknown, Vec::new())),
         };
         let ended = ended.unwrap_or_else(since_boot);
-        if held(&self.oom_kills).explains((id, &place.name), cause, ended) {
+        if held(&self.oom_kills).explains((id, &server_dir.name), cause, ended) {
             cause = ExitCause::OutOfMemory;
         }
-        let is_asked_for = self.edit(place.vps, |entry| {
+        let is_asked_for = self.edit(server_dir.vps, |entry| {
             if !entry.is_stopping {
                 entry.history.end(ended, cause, last_output);
             }
@@ -276,7 +276,7 @@ impl Runs {
             std::mem::take(&mut entry.is_stopping)
         });
         if !is_asked_for {
-            tracing::warn!(vps = %place.vps, "a server has ended by itself: {cause}");
+            tracing::warn!(vps = %server_dir.vps, "a server has ended by itself: {cause}");
         }
     }
 
@@ -293,16 +293,16 @@ impl Runs {
         }
     }
 
-    fn save(&self, place: &InstanceDir) {
-        let history = self.edit(place.vps, |entry| entry.history.clone());
-        if let Err(problem) = records::replace_without_sync(&place.folder.join(FILE), &(&self.boot, history))
+    fn save(&self, server_dir: &ServerDir) {
+        let history = self.edit(server_dir.vps, |entry| entry.history.clone());
+        if let Err(problem) = records::replace_without_sync(&server_dir.folder.join(FILE), &(&self.boot, history))
         {
-            tracing::warn!(vps = %place.vps, "a server's endings will not outlive this service: {problem}");
+            tracing::warn!(vps = %server_dir.vps, "a server's endings will not outlive this service: {problem}");
         }
     }
 }
 
 /// Removes a server's history before a stop, so that no later service takes that for an ending.
-pub(super) fn remove_record(place: &InstanceDir) {
-    let _there_may_be_none = fs::remove_file(place.folder.join(FILE));
+pub(super) fn remove_record(server_dir: &ServerDir) {
+    let _there_may_be_none = fs::remove_file(server_dir.folder.join(FILE));
 }

@@ -8,12 +8,12 @@ use engine_protocol::session::Frame;
 use log_format::event::Problem;
 
 use super::session::Session;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::qemu::screen;
 
-pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
-    let socket = screen::open(place)?;
+pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
+    let socket = screen::open(server_dir)?;
     session.accept()?;
     let pass_input = || {
         while let Ok(Frame::Data(bytes)) = session.receive()

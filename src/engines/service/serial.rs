@@ -11,7 +11,7 @@ use log_format::event::Problem;
 
 use super::session::Session;
 use crate::console;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::qemu::serial::Line;
 
@@ -23,8 +23,8 @@ const SILENCE: Duration = Duration::from_secs(2);
 /// How long a write waits for a guest that reads nothing. The session ends then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Problem> {
-    let line = Line::open(place)?;
+pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
+    let line = Line::open(server_dir)?;
     line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).failed_to("open the serial console")?;
     line.socket.set_read_timeout(Some(SILENCE)).failed_to("open the serial console")?;
     session.accept()?;
@@ -38,7 +38,7 @@ pub(super) fn serve(place: &InstanceDir, session: &Session) -> Result<(), Proble
                 read => read.unwrap_or(0),
             };
             let output = part.split_at(count).0;
-            let _a_full_disk_costs_only_the_log = console::append(&place.folder, output);
+            let _a_full_disk_costs_only_the_log = console::append(&server_dir.folder, output);
             if output.is_empty() || session.send(Frame::Data(output.to_vec())).is_err() {
                 session.shut_down(Shutdown::Read);
                 return Ok(());

@@ -14,7 +14,7 @@ use log_format::ids::{RecoveryPointId, VpsId};
 use super::locks::LockKind;
 use super::{Service, guest};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::process::wait_for;
 use crate::records::held;
 use crate::stores::{EndGuest, SharedPool, manifests, parts_of};
@@ -75,7 +75,7 @@ impl Service {
             self.fences.record_use(wanted.fence, &image_pool(&wanted.pool, vps))?;
         }
         // A server that is new in the pool may run from another one.
-        let end = guest(&self.places.of(vps)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
+        let end = guest(&self.server_dirs.of(vps)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
         pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
         self.keep_uefi_variables(&pool, vps)
     }
@@ -98,15 +98,15 @@ impl Service {
     /// Calls `stop`, and frees the processes that it has killed if they wait for a full Ceph.
     pub(super) fn minding_full_ceph<T>(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         grace: Duration,
         stop: impl FnOnce() -> T,
     ) -> T {
-        let vps = place.vps;
+        let vps = server_dir.vps;
         std::thread::scope(|scope| {
             for (_, pool) in self.pools.all_shared().into_iter().filter(|(_, pool)| pool.is_mounted(vps)) {
                 scope.spawn(move || {
-                    wait_for(grace + ENDS_WITHIN, || guest(place).is_none()) || pool.drop_if_full(vps)
+                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none()) || pool.drop_if_full(vps)
                 });
             }
             stop()
@@ -129,7 +129,7 @@ impl Service {
 
     /// A machine that has arrived live writes its variables outside its volume until it ends.
     fn keep_uefi_variables(&self, pool: &SharedPool, vps: VpsId) -> Result<(), Problem> {
-        let (folder, has_ended) = (pool.arrival_folder(vps), || guest(&self.places.of(vps)).is_none());
+        let (folder, has_ended) = (pool.arrival_folder(vps), || guest(&self.server_dirs.of(vps)).is_none());
         if !folder.exists() {
             return Ok(());
         }
@@ -172,7 +172,7 @@ impl Service {
         let Some(lock) = self.locks.try_take(vps, LockKind::Power) else { return Ok(()) };
         pool.drop_if_dead(vps, &|| {
             tracing::warn!(%vps, "a server's image takes no more writes: it was fenced, or its client has failed");
-            let own = guest(&self.places.of(vps)).filter(|_| self.fences.pool_of(vps).as_deref() == Some(name));
+            let own = guest(&self.server_dirs.of(vps)).filter(|_| self.fences.pool_of(vps).as_deref() == Some(name));
             own.map_or(Ok(()), |guest| guest.kill())
         })?;
         if !pool.is_mounted(vps) {

@@ -80,9 +80,9 @@ impl Service {
 
     /// Returns whether a quota has changed. Only servers that were started here have a quota.
     fn set_quotas(&self, pool: &str, store: &dyn VolumeStore, promised: &mut u64) -> Result<bool, Problem> {
-        let places = parts_of(pool).map_or_else(|| self.places.all(), |(_, vps)| vec![self.places.of(vps)]);
+        let server_dirs = parts_of(pool).map_or_else(|| self.server_dirs.all(), |(_, vps)| vec![self.server_dirs.of(vps)]);
         let servers =
-            Vec::from_iter(places.iter().filter(|place| place.folder.exists()).map(|place| place.vps));
+            Vec::from_iter(server_dirs.iter().filter(|server_dir| server_dir.folder.exists()).map(|server_dir| server_dir.vps));
         let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
         if quotas.is_empty() {
             *promised = 0;
@@ -116,13 +116,13 @@ impl Service {
             let quota = Quota { vps, used_bytes, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
             Some(Claim { quota, disk_bytes: Some(size.provisioned_bytes) })
         };
-        let claims = Vec::from_iter(self.places.all().into_iter().filter_map(|place| claim(place.vps)));
+        let claims = Vec::from_iter(self.server_dirs.all().into_iter().filter_map(|server_dir| claim(server_dir.vps)));
         store.capacity().map_or(0, |capacity| shares::promised_bytes(capacity, &claims))
     }
 
     /// The limit that a server's definition gives its disk.
     pub(super) fn disk_limit(&self, vps: VpsId) -> Option<u64> {
-        Limits::read(&self.places.of(vps))?.disk_bytes
+        Limits::read(&self.server_dirs.of(vps))?.disk_bytes
     }
 
     /// The bytes that a server's quota lets it write yet; `None` if no quota is known.

@@ -12,7 +12,7 @@ use super::leases::boot_id;
 use super::locks::LockKind;
 use super::{DEFAULT_GRACE_PERIOD, Service, guest};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::{program, records};
 
@@ -65,24 +65,24 @@ impl Service {
         self.pools.end_maintenance();
         let noted = self.shutdown.begin();
         // A start checks the flag after it has made its folder, so it is refused or listed here.
-        let places = self.places.all();
+        let server_dirs = self.server_dirs.all();
         thread::scope(|scope| {
-            for place in &places {
-                if thread::Builder::new().spawn_scoped(scope, || self.stop_for_shutdown(place)).is_err() {
-                    self.stop_for_shutdown(place);
+            for server_dir in &server_dirs {
+                if thread::Builder::new().spawn_scoped(scope, || self.stop_for_shutdown(server_dir)).is_err() {
+                    self.stop_for_shutdown(server_dir);
                 }
             }
         });
         self.leases.end_all();
         self.settle_leases().and(noted)?;
-        Ok(EngineResponse::ShutDown { has_stopped: places.iter().all(|place| guest(place).is_none()) })
+        Ok(EngineResponse::ShutDown { has_stopped: server_dirs.iter().all(|server_dir| guest(server_dir).is_none()) })
     }
 
-    fn stop_for_shutdown(&self, place: &InstanceDir) {
-        let grace = self.leases.grace(place.vps).unwrap_or(DEFAULT_GRACE_PERIOD);
-        let lock = self.locks.take(place.vps, LockKind::Power, &CallContext::default());
-        if let Err(problem) = lock.and_then(|_lock| self.stop_locked(place, grace)) {
-            tracing::warn!(vps = %place.vps, "cannot stop a server for the shutdown: {problem}");
+    fn stop_for_shutdown(&self, server_dir: &ServerDir) {
+        let grace = self.leases.grace(server_dir.vps).unwrap_or(DEFAULT_GRACE_PERIOD);
+        let lock = self.locks.take(server_dir.vps, LockKind::Power, &CallContext::default());
+        if let Err(problem) = lock.and_then(|_lock| self.stop_locked(server_dir, grace)) {
+            tracing::warn!(vps = %server_dir.vps, "cannot stop a server for the shutdown: {problem}");
         }
     }
 }

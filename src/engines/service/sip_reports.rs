@@ -98,17 +98,17 @@ impl Relay {
     fn scan(&mut self, service: &Service, now: Instant) {
         let runs = service.runs.live();
         self.mute.retain(|vps, (id, until)| now < *until && runs.get(vps).is_some_and(|run| run.id == *id));
-        for place in service.places.all() {
-            if self.listeners.contains_key(&place.vps) || self.mute.contains_key(&place.vps) {
+        for server_dir in service.server_dirs.all() {
+            if self.listeners.contains_key(&server_dir.vps) || self.mute.contains_key(&server_dir.vps) {
                 continue;
             }
-            let is_mute = |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&place);
-            if let Some(run) = runs.get(&place.vps).filter(is_mute) {
-                self.mute.insert(place.vps, (run.id, now + REMINDER_INTERVAL));
-            } else if !is_test_boot(&place)
-                && let Some(open) = ReportSocket::open(&place)
+            let is_mute = |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
+            if let Some(run) = runs.get(&server_dir.vps).filter(is_mute) {
+                self.mute.insert(server_dir.vps, (run.id, now + REMINDER_INTERVAL));
+            } else if !is_test_boot(&server_dir)
+                && let Some(open) = ReportSocket::open(&server_dir)
             {
-                self.listeners.insert(place.vps, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
+                self.listeners.insert(server_dir.vps, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
             }
         }
         for (&vps, listener) in self.listeners.iter_mut().filter(|(_, it)| it.next_reminder <= now) {

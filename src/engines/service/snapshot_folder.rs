@@ -53,7 +53,7 @@ impl Service {
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let (draft_id, folder) =
-            (id.unwrap_or(VpsId::new(random)), self.places.directory.join(RECORDS_FOLDER));
+            (id.unwrap_or(VpsId::new(random)), self.server_dirs.directory.join(RECORDS_FOLDER));
         let record = folder.join(format!("{draft_id}.json"));
         fs::create_dir_all(&folder).failed_to("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
@@ -65,7 +65,7 @@ impl Service {
 
     /// Wipes the temporary drafts that a killed service left. Call it before any request is served.
     pub(super) fn wipe_temporary_drafts(&self) {
-        for entry in fs::read_dir(self.places.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
         {
             let record = entry.path();
             let draft_id =

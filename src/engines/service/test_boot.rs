@@ -11,7 +11,7 @@ use super::locks::LockKind;
 use super::{Service, engine, guest};
 use crate::card_names::CardNames;
 use crate::context::CallContext;
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::lxc::network_losses::{self, Losses, Mender};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::Process;
@@ -37,13 +37,13 @@ const MAX_STARVED_STEPS: u32 = 72;
 /// How long a PBX that answers from nearby has to answer from outside. It may get its route back.
 const OUTSIDE_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) fn is_test_boot(place: &InstanceDir) -> bool {
-    place.folder.join(TEST_BOOT_MARKER).exists()
+pub(super) fn is_test_boot(server_dir: &ServerDir) -> bool {
+    server_dir.folder.join(TEST_BOOT_MARKER).exists()
 }
 
-pub(super) fn end_test_boot(place: &InstanceDir) -> Result<(), Problem> {
-    guest(place).map_or(Ok(()), |guest| guest.kill())?;
-    records::remove(&place.folder.join(TEST_BOOT_MARKER)).failed_to("end a trial")
+pub(super) fn end_test_boot(server_dir: &ServerDir) -> Result<(), Problem> {
+    guest(server_dir).map_or(Ok(()), |guest| guest.kill())?;
+    records::remove(&server_dir.folder.join(TEST_BOOT_MARKER)).failed_to("end a trial")
 }
 
 impl Service {
@@ -55,26 +55,26 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         let _volume = self.lock(fence, LockKind::Volume, context)?;
         let power = self.lock(fence, LockKind::Power, context)?;
-        let place = self.places.of(fence.vps);
-        if guest(&place).is_some() {
+        let server_dir = self.server_dirs.of(fence.vps);
+        if guest(&server_dir).is_some() {
             return Err(invalid(format!("{} runs here, so it cannot be tried", fence.vps)));
         }
         definition.isolate();
         // The definition is written to disk, and the call's password must not be.
         let order = definition.test_call.take();
-        let marked = fs::create_dir_all(&place.folder)
-            .and_then(|()| fs::write(place.folder.join(TEST_BOOT_MARKER), ""));
+        let marked = fs::create_dir_all(&server_dir.folder)
+            .and_then(|()| fs::write(server_dir.folder.join(TEST_BOOT_MARKER), ""));
         let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(fence, &definition));
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
-        let reply = booted.and_then(|guest| self.wait_for_sip(&place, guest.as_ref(), &definition, context));
+        let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let order = order.filter(|_| reply == Ok(HealthCheckResult::Answered));
         let call = order.and_then(|order| self.call_copy(fence.vps, &definition, &order, context));
         self.private_links.forget_isolated(fence.vps);
         let _power = self.locks.take(fence.vps, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
-        if is_test_boot(&place) {
-            end_test_boot(&place)?;
+        if is_test_boot(&server_dir) {
+            end_test_boot(&server_dir)?;
         }
         reply.map(|reply| call.map_or(EngineResponse::of_health_check(reply), EngineResponse::Called))
     }
@@ -82,7 +82,7 @@ impl Service {
     /// The best reply of a server in a test boot. Fails if the server exits.
     fn wait_for_sip(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         guest: &dyn Guest,
         definition: &RunConfig,
         context: &CallContext,
@@ -100,7 +100,7 @@ impl Service {
         loop {
             context.check()?;
             if guest.has_ended() {
-                let last_words = console::last_output(&place.folder);
+                let last_words = console::last_output(&server_dir.folder);
                 return Err(failed(format!("the server did not stay up. {last_words}")));
             }
             let waited = start.elapsed();
@@ -123,15 +123,15 @@ impl Service {
             {
                 next_poll = waited + Mender::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
-                let names = CardNames::read(&place.folder);
+                let names = CardNames::read(&server_dir.folder);
                 if mender.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
-                    network_losses::restore(place, guest);
+                    network_losses::restore(server_dir, guest);
                     // Only now can it answer from outside.
                     alive_at = None;
                 }
             }
             if let Some(ask) = ask.as_ref().filter(|_| best != HealthCheckResult::Answered) {
-                let reply = self.ask_isolated(place, guest, ask)?;
+                let reply = self.ask_isolated(server_dir, guest, ask)?;
                 if reply.is_alive() {
                     best = reply;
                 }

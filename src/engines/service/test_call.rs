@@ -62,7 +62,7 @@ impl Service {
     /// answer nothing outside its subnet, which is right where all phones are inside.
     fn way_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<Way> {
         let main =
-            guest(&self.places.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
+            guest(&self.server_dirs.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
         misses_gateway(&process, card).then(|| way_inside(&process, Some(card)))
     }
@@ -87,7 +87,7 @@ impl Service {
 
     /// The guest has written the password. It only goes into a digest, and back to that guest.
     fn account_of_template(&self, vps: VpsId) -> Result<EchoAccount, Problem> {
-        let container = RunningContainer::find(&self.places.of(vps))?;
+        let container = RunningContainer::find(&self.server_dirs.of(vps))?;
         let files = container.ok_or_else(|| failed("the server does not run"))?.files()?;
         let password = files.read_text(TEST_PASSWORD_FILE).trim().to_owned();
         if password.is_empty() {

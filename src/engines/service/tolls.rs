@@ -7,7 +7,7 @@ use log_format::ids::VpsId;
 use super::Service;
 use super::hooks::Hook;
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::network::filter::PortFiles;
 use crate::network::{netlink, wake};
 use crate::problem::{IoContext, invalid, missing};
@@ -30,9 +30,9 @@ impl Service {
             return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
         }
         let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
-        let place = self.places.of(vps);
+        let server_dir = self.server_dirs.of(vps);
         let mut outcome =
-            tell_carriers(&place, definition, for_carriers).and(self.filters.spare(&place, spared));
+            tell_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
         let is_own =
             |own: &&EndingRequest| definition.addresses().any(|card| card.address.addr() == own.own.ip());
         let inward =
@@ -48,9 +48,9 @@ impl Service {
         let runs =
             [(!for_hook.is_empty()).then(|| ending.collect()), is_lifted.then(|| vec!["on".to_owned()])];
         for arguments in runs.into_iter().flatten() {
-            let Some(container) = HOOK.container(&place) else { break };
+            let Some(container) = HOOK.container(&server_dir) else { break };
             outcome = outcome
-                .and(self.run_hook(&place, container, (HOOK, &arguments), &CallContext::default()).map(drop));
+                .and(self.run_hook(&server_dir, container, (HOOK, &arguments), &CallContext::default()).map(drop));
         }
         outcome
     }
@@ -58,11 +58,11 @@ impl Service {
 
 /// Sends from outside the guest, whose root could otherwise hold the packets back.
 fn tell_carriers(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     definition: &RunConfig,
     requests: &[EndingRequest],
 ) -> Result<(), Problem> {
-    let files = PortFiles(&place.folder);
+    let files = PortFiles(&server_dir.folder);
     let Some(settings) = files.settings().filter(|_| !requests.is_empty()) else { return Ok(()) };
     let links = netlink::links().failed_to("list the host's interfaces")?;
     for address in definition.addresses() {

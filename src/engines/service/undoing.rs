@@ -44,9 +44,9 @@ impl Service {
     pub(super) fn keep_undoing(self: &Arc<Self>) {
         loop {
             let trouble = |vps| {
-                let place = self.places.of(vps);
-                let hook = hooks::has_hook_failed(&place).then_some(SnapshotTrouble::HookFails);
-                Some((vps, hook.or_else(|| agent::trouble(&place))?))
+                let server_dir = self.server_dirs.of(vps);
+                let hook = hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
+                Some((vps, hook.or_else(|| agent::trouble(&server_dir))?))
             };
             let (found, now) =
                 (BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble)), Instant::now());
@@ -68,10 +68,10 @@ impl Service {
     }
 
     fn undo(&self, vps: VpsId) {
-        let place = self.places.of(vps);
+        let server_dir = self.server_dirs.of(vps);
         // A snapshot that is at work holds this lock.
         if let Some(_lock) = self.locks.try_take(vps, LockKind::Volume)
-            && let Err(problem) = agent::thaw_at(&place).and(self.run_due_hook(&place))
+            && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_due_hook(&server_dir))
         {
             tracing::warn!(%vps, "cannot undo what a snapshot has done: {problem}");
         }

@@ -75,7 +75,7 @@ impl Service {
         self.measure(
             &meter,
             |meter| &meter.load,
-            move |service| guest(&service.places.of(vps)).map(|guest| guest.load()).unwrap_or_default(),
+            move |service| guest(&service.server_dirs.of(vps)).map(|guest| guest.load()).unwrap_or_default(),
         )?;
         self.measure(
             &meter,

@@ -96,10 +96,10 @@ impl Service {
         context: &CallContext,
         give_up: impl FnOnce(Record) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (vps, place) = (fence.vps, self.places.of(fence.vps));
+        let (vps, server_dir) = (fence.vps, self.server_dirs.of(fence.vps));
         let kill = || {
             self.runs.expect_end(vps);
-            guest(&place).map_or(Ok(()), |guest| guest.kill())
+            guest(&server_dir).map_or(Ok(()), |guest| guest.kill())
         };
         // Kill before locking, to end a stop or a test boot that holds the locks.
         self.fences.admit_wipe(fence).and_then(|_| kill())?;
@@ -109,10 +109,10 @@ impl Service {
         );
         let record = self.fences.admit_wipe(fence)?;
         kill()?;
-        self.runs.forget(&place);
-        clean_up(&place);
-        self.places.update_dhcp(&place);
-        records::remove(&place.folder).failed_to("remove the server's definition")?;
+        self.runs.forget(&server_dir);
+        clean_up(&server_dir);
+        self.server_dirs.update_dhcp(&server_dir);
+        records::remove(&server_dir.folder).failed_to("remove the server's definition")?;
         give_up(record)?;
         self.meters.forget(vps);
         self.leases.forget_if_expired(vps);

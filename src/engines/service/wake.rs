@@ -22,9 +22,9 @@ impl Service {
                 &Vec::from_iter(connections.iter().filter_map(wake::bare_ack)),
             );
         }
-        let place = self.places.of(vps);
+        let server_dir = self.server_dirs.of(vps);
         // A machine gets a new MAC address only at its next start.
-        let first_mac = guest(&place).and_then(|guest| guest.state().mac);
+        let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
         for own in definition.addresses().filter(|own| own.bridge.is_some()) {
             let its = Vec::from_iter(
                 connections.iter().filter(|it| it.own.ip() == own.address.addr()).filter_map(wake::bare_ack),
@@ -32,7 +32,7 @@ impl Service {
             let card = definition.cards().position(|card| card.number == own.number).unwrap_or(0);
             if !its.is_empty() {
                 let mac = first_mac.filter(|_| card == 0).unwrap_or(own.mac);
-                wake::from_port(&ports::tap_name(&place.name, card), (own, mac), &its)?;
+                wake::from_port(&ports::tap_name(&server_dir.name, card), (own, mac), &its)?;
             }
         }
         Ok(())

@@ -14,21 +14,21 @@ use log_format::ids::VpsId;
 
 use super::leases::Leases;
 use super::runs::Runs;
-use super::{InstanceDirs, guest};
+use super::{ServerDirs, guest};
 use crate::problem::IoContext;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) fn start(places: InstanceDirs, leases: Arc<Leases>, runs: Arc<Runs>) -> Result<(), Problem> {
-    Builder::new().spawn(move || watch(&places, &leases, &runs)).map(drop).failed_to("start the watchdog")
+pub(super) fn start(server_dirs: ServerDirs, leases: Arc<Leases>, runs: Arc<Runs>) -> Result<(), Problem> {
+    Builder::new().spawn(move || watch(&server_dirs, &leases, &runs)).map(drop).failed_to("start the watchdog")
 }
 
-fn watch(places: &InstanceDirs, leases: &Leases, runs: &Runs) {
+fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
     let mut stopping: BTreeMap<VpsId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
         for (vps, grace) in leases.to_stop() {
-            let Some(guest) = guest(&places.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
+            let Some(guest) = guest(&server_dirs.of(vps)).filter(|_| !stopping.contains_key(&vps)) else {
                 continue;
             };
             runs.expect_end(vps);

@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use serde_json::{Value, json};
 
 use super::run;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::qemu::agent::{Agent, decoded};
 use crate::service::session::Session;
@@ -43,7 +43,7 @@ struct Copy<'a> {
 
 impl<'a> Copy<'a> {
     fn begin(
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         file: &'a GuestPath,
         check: &str,
         session: &'a Session,
@@ -52,7 +52,7 @@ impl<'a> Copy<'a> {
         getrandom::fill(&mut random)
             .map_err(|error| failed(format!("cannot make a random name: {error}")))?;
         let folder = format!("/var/tmp/palisade-cp-{}", HEXLOWER.encode(&random));
-        let copy = Self { agent: Agent::find(place)?, session, folder, path: &file.path };
+        let copy = Self { agent: Agent::find(server_dir)?, session, folder, path: &file.path };
         let refusal = if file.is_archive { ":" } else { REFUSE_FOLDER };
         copy.script(&format!("{check}; {refusal}; mkdir -p /var/tmp; mkdir -m 700 \"$1\"")).map(|()| copy)
     }
@@ -100,11 +100,11 @@ impl Drop for Copy<'_> {
 }
 
 pub(in crate::service) fn download(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     file: &GuestPath,
     mut session: &Session,
 ) -> Result<(), Problem> {
-    let copy = Copy::begin(place, file, CHECK_SOURCE, session)?;
+    let copy = Copy::begin(server_dir, file, CHECK_SOURCE, session)?;
     session.accept()?;
     let path =
         if file.is_archive { copy.script(PACK).map(|()| copy.data_file())? } else { file.path.clone() };
@@ -123,11 +123,11 @@ pub(in crate::service) fn download(
 }
 
 pub(in crate::service) fn upload(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     file: &GuestPath,
     session: &Session,
 ) -> Result<(), Problem> {
-    let (copy, mut input) = (Copy::begin(place, file, CHECK_TARGET, session)?, session.input());
+    let (copy, mut input) = (Copy::begin(server_dir, file, CHECK_TARGET, session)?, session.input());
     session.accept()?;
     copy.with_file(&copy.data_file(), "wb", |handle| {
         loop {

@@ -64,11 +64,11 @@ impl Service {
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let (store, place) = (self.pools.get(pool)?, self.places.of(vps));
+        let (store, server_dir) = (self.pools.get(pool)?, self.server_dirs.of(vps));
         let _lock = self.locks.take(vps, LockKind::Volume, context)?;
-        self.finish_interrupted_work(&place);
-        let take = || engine(store.kind().engine()).snapshot(&place, store.as_ref(), point, context);
-        self.with_snapshot_hook(&place, context, take)
+        self.finish_interrupted_work(&server_dir);
+        let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
+        self.with_snapshot_hook(&server_dir, context, take)
     }
 
     fn send_snapshot(

@@ -220,7 +220,7 @@ impl Service {
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,
-            cache: &self.places.directory.join(folder::CACHE),
+            cache: &self.server_dirs.directory.join(folder::CACHE),
         };
         engine(store.kind().engine()).fill(&draft, &source, context)?;
         context.check()?;

@@ -31,7 +31,7 @@ pub(super) struct Removal<'a> {
 
 impl Service {
     pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
-        let folder = self.places.directory.join(RECORDS_FOLDER);
+        let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         fs::create_dir_all(&folder).failed_to("make the folder for the records of archives")?;
         let record = folder.join(format!("{}-{}.json", leftover.vps, leftover.point.unwrap_or_default()));
         records::write(&record, &leftover).map(|()| Removal { service: self, record })
@@ -39,7 +39,7 @@ impl Service {
 
     /// Removes what a killed service has left. Call it before any request is served.
     pub(in crate::service) fn remove_archive_leftovers(&self) {
-        for entry in fs::read_dir(self.places.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
         {
             drop(Removal { service: self, record: entry.path() });
         }

@@ -27,8 +27,8 @@ impl Service {
         disk_bytes: Option<u64>,
         session: &Session,
     ) -> Result<(), Problem> {
-        let (epoch, place) = (self.fences.epoch(vps)?, self.places.of(vps));
-        let require_stopped = || match guest(&place) {
+        let (epoch, server_dir) = (self.fences.epoch(vps)?, self.server_dirs.of(vps));
+        let require_stopped = || match guest(&server_dir) {
             Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
             None => Ok(()),
         };

@@ -26,7 +26,7 @@ use super::plan::{Plan, Step, open_folder};
 use super::spool::{Entry, Spool};
 use super::{MAX_DEPTH, quoted_path};
 use crate::context::CallContext;
-use crate::engine::{FIRST_ID, InstanceDir};
+use crate::engine::{FIRST_ID, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
 use crate::volume::files::{Found, GuestFiles, Storage};
@@ -48,17 +48,17 @@ struct Record {
     folders: BTreeSet<String>,
 }
 
-pub(in crate::service) fn has_staged_files(place: &InstanceDir) -> bool {
-    place.folder.join(RECORD).exists()
+pub(in crate::service) fn has_staged_files(server_dir: &ServerDir) -> bool {
+    server_dir.folder.join(RECORD).exists()
 }
 
 pub(super) fn run(
-    place: &InstanceDir,
+    server_dir: &ServerDir,
     files: &GuestFiles,
     plan: &Plan<'_>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let Record { prefix, .. } = write_record(place, plan)?;
+    let Record { prefix, .. } = write_record(server_dir, plan)?;
     let steps = || plan.steps.iter().zip(0_usize..).map(|(step, number)| (step, format!("{prefix}{number}")));
     let copy = |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
     let staged = steps().try_for_each(|(step, temporary)| {
@@ -75,12 +75,12 @@ pub(super) fn run(
         })
     });
     if renamed.is_ok() {
-        return records::remove(&place.folder.join(RECORD)).failed_to("record the end of the upload");
+        return records::remove(&server_dir.folder.join(RECORD)).failed_to("record the end of the upload");
     }
-    renamed.and(remove_staged(place, files))
+    renamed.and(remove_staged(server_dir, files))
 }
 
-fn write_record(place: &InstanceDir, plan: &Plan<'_>) -> Result<Record, Problem> {
+fn write_record(server_dir: &ServerDir, plan: &Plan<'_>) -> Result<Record, Problem> {
     let mut random = [0; 8];
     getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random name: {error}")))?;
     let record = Record {
@@ -90,8 +90,8 @@ fn write_record(place: &InstanceDir, plan: &Plan<'_>) -> Result<Record, Problem>
     if record.folders.iter().map(|path| path.len() + 3).sum::<usize>() > MAX_RECORD_BYTES {
         return Err(invalid("the copy changes too many existing folders; copy it in parts"));
     }
-    fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
-    records::write(&place.folder.join(RECORD), &record).map(|()| record)
+    fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
+    records::write(&server_dir.folder.join(RECORD), &record).map(|()| record)
 }
 
 /// The entries that a step creates, with their paths below the step's own entry.
@@ -193,8 +193,8 @@ fn open_below(folder: &impl AsFd, path: impl AsRef<Path>, flags: OFlags) -> io::
 }
 
 /// Removes the staged files that the server's record names, and then the record.
-pub(super) fn remove_staged(place: &InstanceDir, files: &GuestFiles) -> Result<(), Problem> {
-    let path = place.folder.join(RECORD);
+pub(super) fn remove_staged(server_dir: &ServerDir, files: &GuestFiles) -> Result<(), Problem> {
+    let path = server_dir.folder.join(RECORD);
     let Some(Record { prefix, folders }) = records::read(&path)? else { return Ok(()) };
     let mut result = Ok(());
     for encoded in folders {

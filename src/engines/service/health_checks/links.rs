@@ -12,7 +12,7 @@ use log_format::event::{EngineKind, Mac, Problem};
 use log_format::ids::VpsId;
 
 use super::{misses_gateway, way_inside};
-use crate::engine::{Guest, InstanceDir};
+use crate::engine::{Guest, ServerDir};
 use crate::network::netlink;
 use crate::network::sip::private_link;
 use crate::network::sip::round::{Leg, Target};
@@ -74,13 +74,13 @@ struct End {
 impl Service {
     /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
     pub(in crate::service) fn way_to(&self, vps: VpsId, card: &NicConfig) -> Result<Way, Problem> {
-        let place = self.places.of(vps);
-        let main = guest(&place).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
+        let server_dir = self.server_dirs.of(vps);
+        let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
         if card.bridge.is_some() {
             self.require_lease(vps)?;
         }
         let link = self.private_links.of(vps, main.engine, main.identity.0, card);
-        let network = link.open(&place, card)?;
+        let network = link.open(&server_dir, card)?;
         Ok(Way::from_outside(network, card.address.addr(), link.next_turn()))
     }
 
@@ -92,7 +92,7 @@ impl Service {
         };
         let _left_for_the_next_question = spawn_background(self, move |service| {
             let Some(Ok(Made { end: Some(then), .. })) = link.made.get() else { return };
-            let now = guest(&service.places.of(vps)).and_then(|guest| End::of(guest.as_ref(), then.mac).ok());
+            let now = guest(&service.server_dirs.of(vps)).and_then(|guest| End::of(guest.as_ref(), then.mac).ok());
             if now.is_some_and(|now| now != *then) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
             }
@@ -146,17 +146,17 @@ impl Link {
     }
 
     /// Makes the link, or waits for the thread that does. Returns its network namespace.
-    pub(super) fn open(&self, place: &InstanceDir, card: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
-        let warn = |problem: &Problem| tracing::warn!(vps = %place.vps, "cannot ask a server through its port: {problem}");
-        let made = self.made.get_or_init(|| self.make(place, card).inspect_err(warn));
+    pub(super) fn open(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
+        let warn = |problem: &Problem| tracing::warn!(vps = %server_dir.vps, "cannot ask a server through its port: {problem}");
+        let made = self.made.get_or_init(|| self.make(server_dir, card).inspect_err(warn));
         made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
     }
 
-    fn make(&self, place: &InstanceDir, card: &NicConfig) -> Result<Made, Problem> {
-        let guest = guest(place).ok_or_else(has_ended)?;
+    fn make(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<Made, Problem> {
+        let guest = guest(server_dir).ok_or_else(has_ended)?;
         if self.key.is_isolated {
             // Any other server has its port among the host's own interfaces.
-            if !is_test_boot(place) {
+            if !is_test_boot(server_dir) {
                 return Err(has_ended());
             }
             return Ok(Made { network: Arc::new(guest.open_isolated_network(card)?), end: None });

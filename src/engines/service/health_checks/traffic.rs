@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use log_format::ids::VpsId;
 use serde::{Deserialize, Serialize};
 
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::network::netlink::Link;
 use crate::network::sip::private_link;
 use crate::network::traffic::Traffic;
@@ -40,7 +40,7 @@ impl CheckTraffic {
     /// The traffic of a server's first port without that of the checks.
     pub(in crate::service) fn take_off(
         &self,
-        place: &InstanceDir,
+        server_dir: &ServerDir,
         port: &Link,
         links: &[Link],
         traffic: &BTreeMap<u32, Traffic>,
@@ -48,14 +48,14 @@ impl CheckTraffic {
         let of_port = *traffic.get(&port.number)?;
         let link = private_link::leading_to(links, port)
             .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
-        let known = held(&self.0).get(&place.vps).copied();
-        let before = known.or_else(|| saved(place)).filter(|tally| tally.port == port.number);
+        let known = held(&self.0).get(&server_dir.vps).copied();
+        let before = known.or_else(|| saved(server_dir)).filter(|tally| tally.port == port.number);
         let before = before.unwrap_or(Tally { port: port.number, ..Tally::default() });
         let tally = before.after(of_port, link);
-        held(&self.0).insert(place.vps, tally);
+        held(&self.0).insert(server_dir.vps, tally);
         if before.of_checks.sent_bytes / SAVE_AFTER_BYTES != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES {
             let _stays_in_memory =
-                records::replace_without_sync(&place.folder.join(FILE), &(boot_id(), tally));
+                records::replace_without_sync(&server_dir.folder.join(FILE), &(boot_id(), tally));
         }
         Some(tally.rest)
     }
@@ -65,8 +65,8 @@ impl CheckTraffic {
     }
 }
 
-fn saved(place: &InstanceDir) -> Option<Tally> {
-    let (boot, tally): (String, Tally) = records::read(&place.folder.join(FILE)).ok()??;
+fn saved(server_dir: &ServerDir) -> Option<Tally> {
+    let (boot, tally): (String, Tally) = records::read(&server_dir.folder.join(FILE)).ok()??;
     (boot == boot_id()).then_some(tally)
 }
 

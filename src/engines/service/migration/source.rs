@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use log_format::ids::Epoch;
 
 use super::link::{Link, Message, with_link};
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::process::millis;
 use crate::qemu::migration::{self, Mark, Side};
@@ -24,12 +24,12 @@ use crate::stores::parts_of;
 impl Service {
     pub(super) fn send_machine(&self, fence: Fence, session: &Session) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
-        let (_volume, _power, place) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
+        let (_volume, _power, server_dir) =
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.vps));
         // The target would not know that it has to thaw the machine.
-        agent::thaw_at(&place)?;
+        agent::thaw_at(&server_dir)?;
         self.flush_image(fence.vps);
-        let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&place)?);
+        let ((hardware, volume), mut side) = (self.describe_machine(fence.vps)?, Side::source(&server_dir)?);
         let pair = || UnixStream::pair().failed_to("make a socket");
         let ((disk, its_disk), (memory, its_memory), disk_bytes) = (pair()?, pair()?, hardware.disk_bytes);
         let sent = with_link(session, |link, pumps| {
@@ -39,7 +39,7 @@ impl Service {
             send_files(link, &volume)?;
             link.expect(&Message::Ready, &never_cancel)?;
             let mut its_disk = Some(its_disk);
-            if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&place)) {
+            if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&server_dir)) {
                 side.mirror_disk(socket, disk_bytes, &check)?;
             }
             link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
@@ -47,19 +47,19 @@ impl Service {
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
             self.fences.admit(fence)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
-            records::replace_without_sync(&Mark::HandedOver.path(&place), &fence.epoch)?;
+            records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &fence.epoch)?;
             link.send(&Message::Go(millis(paused.elapsed()).try_into().unwrap_or(u32::MAX)))
         });
         drop(side);
-        if let Err(problem) = migration::give_up(&place) {
+        if let Err(problem) = migration::give_up(&server_dir) {
             tracing::warn!(vps = %fence.vps, "cannot clean up after a live move: {problem}");
         }
         sent
     }
 }
 
-fn is_in_shared_pool(place: &InstanceDir) -> bool {
-    hardware::started_with(place).is_some_and(|definition| parts_of(&definition.pool).is_some())
+fn is_in_shared_pool(server_dir: &ServerDir) -> bool {
+    hardware::started_with(server_dir).is_some_and(|definition| parts_of(&definition.pool).is_some())
 }
 
 fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
@@ -84,12 +84,12 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
 
 /// Lets a machine that was handed over run again. A later epoch at the source proves that the log
 /// has undone the move. The caller holds the lock `Power`.
-pub(in crate::service) fn take_back(place: &InstanceDir, fence: Fence) -> Result<(), Problem> {
-    let path = Mark::HandedOver.path(place);
+pub(in crate::service) fn take_back(server_dir: &ServerDir, fence: Fence) -> Result<(), Problem> {
+    let path = Mark::HandedOver.path(server_dir);
     // A power cut may have left the file empty.
     if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < fence.epoch) {
         // The target may have written to the same disk, which the memory here would not match.
-        guest(place).filter(|_| is_in_shared_pool(place)).map_or(Ok(()), |guest| guest.kill())?;
+        guest(server_dir).filter(|_| is_in_shared_pool(server_dir)).map_or(Ok(()), |guest| guest.kill())?;
         records::remove(&path).failed_to("take the machine back")?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use log_format::ids::Epoch;
 
 use super::link::{Link, Message, Pumps, out_of_turn, with_link};
 use crate::context::CallContext;
-use crate::engine::InstanceDir;
+use crate::engine::ServerDir;
 use crate::network::bridges;
 use crate::problem::{IoContext, invalid};
 use crate::qemu::migration::{self, Mark, Side};
@@ -54,10 +54,10 @@ impl Service {
     ) -> Result<(), Problem> {
         checks::check_definition(definition)?;
         let lock = |kind| session.cancelling(|context| self.lock(fence, kind, context));
-        let (_volume, _power, place) =
-            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.places.of(fence.vps));
+        let (_volume, _power, server_dir) =
+            (lock(LockKind::Volume)?, lock(LockKind::Power)?, self.server_dirs.of(fence.vps));
         self.shutdown.allow_start().and(self.leases.allow_start(fence.vps))?;
-        self.settle_arrival(&place)?;
+        self.settle_arrival(&server_dir)?;
         if let Some((_, folder)) = self.find_volume(fence.vps)? {
             let folder = folder.display();
             return Err(invalid(format!(
@@ -65,10 +65,10 @@ impl Service {
                 fence.vps
             )));
         }
-        fs::create_dir_all(&place.folder).failed_to("make the server's folder")?;
-        records::write(&Mark::Arriving.path(&place), &(fence.epoch, 0))?;
+        fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
+        records::write(&Mark::Arriving.path(&server_dir), &(fence.epoch, 0))?;
         let received = with_link(session, |link, pumps| self.receive_over(link, pumps, (fence, definition)));
-        received.and(self.settle_arrival(&place))
+        received.and(self.settle_arrival(&server_dir))
     }
 
     fn receive_over(
@@ -77,7 +77,7 @@ impl Service {
         pumps: &Pumps<'_, '_>,
         (fence, definition): (Fence, &RunConfig),
     ) -> Result<(), Problem> {
-        let (place, context, never_cancel) = (self.places.of(fence.vps), CallContext::default(), || Ok(()));
+        let (server_dir, context, never_cancel) = (self.server_dirs.of(fence.vps), CallContext::default(), || Ok(()));
         let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(out_of_turn()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
@@ -92,20 +92,20 @@ impl Service {
             self.fences.record_volume(fence, Some(&definition.pool))?;
             fill(&store.draft(fence.vps, None, &context)?).and_then(|()| store.finish(fence.vps))?
         };
-        let launch = || qemu::launch(&place, &machine.definition, &volume, Some(&machine));
+        let launch = || qemu::launch(&server_dir, &machine.definition, &volume, Some(&machine));
         bridges::check_all(&machine.definition)?;
         self.boot_with(fence, &machine.definition, launch)?;
         self.take_over_deadlines(fence.vps);
-        self.filters.follow(&place, definition)?;
-        limits::warn_of(&place, self.change_limits(&place, definition));
+        self.filters.follow(&server_dir, definition)?;
+        limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
         let (mut side, (idle, _its_end)) =
-            (Side::target(&place)?, UnixStream::pair().failed_to("make a socket")?);
+            (Side::target(&server_dir)?, UnixStream::pair().failed_to("make a socket")?);
         let mirror = if shared.is_some() { idle } else { side.open_disk()? };
         side.expect_memory(its_memory)?;
         pumps.start(mirror, memory)?;
         link.send(&Message::Ready)?;
-        let is_there = || guest(&place).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
+        let is_there = || guest(&server_dir).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
         link.expect(&Message::Mirrored, &is_there)?;
         // What is written out now does not lengthen the machine's pause.
         File::open(volume.join(DISK)).and_then(|file| file.sync_all()).failed_to("write the machine's disk")?;
@@ -116,14 +116,14 @@ impl Service {
         link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
         let Message::Go(millis) = link.receive(&is_there)? else { return Err(out_of_turn()) };
         side.go_on()?;
-        note_arrival(&place, (fence.epoch, millis))
+        note_arrival(&server_dir, (fence.epoch, millis))
     }
 
     pub(super) fn conclude(&self, fence: Fence, context: &CallContext) -> Result<Option<u32>, Problem> {
         let _volume = self.lock(fence, LockKind::Volume, context)?;
-        let (_power, place) = (self.lock(fence, LockKind::Power, context)?, self.places.of(fence.vps));
-        self.settle_arrival(&place)?;
-        let arrival = records::read::<Arrival>(&Mark::Arrived.path(&place))?;
+        let (_power, server_dir) = (self.lock(fence, LockKind::Power, context)?, self.server_dirs.of(fence.vps));
+        self.settle_arrival(&server_dir)?;
+        let arrival = records::read::<Arrival>(&Mark::Arrived.path(&server_dir))?;
         Ok(arrival
             .filter(|(epoch, _)| [*epoch, epoch.next()].contains(&fence.epoch))
             .map(|(_, millis)| millis))
@@ -132,33 +132,33 @@ impl Service {
     /// Settles the moves to this host that a killed service has left. Call it before any request is
     /// served.
     pub(in crate::service) fn settle_arrivals(&self) {
-        for place in self.places.all() {
-            if let Err(problem) = self.settle_arrival(&place) {
-                tracing::warn!(vps = %place.vps, "cannot clean up after a live move: {problem}");
+        for server_dir in self.server_dirs.all() {
+            if let Err(problem) = self.settle_arrival(&server_dir) {
+                tracing::warn!(vps = %server_dir.vps, "cannot clean up after a live move: {problem}");
             }
         }
     }
 
     /// Keeps an arriving machine that runs, and removes any other with its unfinished volume. The
     /// source still has all of that one. The caller holds both locks.
-    fn settle_arrival(&self, place: &InstanceDir) -> Result<(), Problem> {
-        let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(place))? else { return Ok(()) };
+    fn settle_arrival(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(server_dir))? else { return Ok(()) };
         let noted =
-            records::read(&Mark::Arrived.path(place))?.filter(|(epoch, _): &Arrival| *epoch == arrival.0);
-        if noted.is_some() || migration::has_run(place)? {
-            return note_arrival(place, noted.unwrap_or(arrival));
+            records::read(&Mark::Arrived.path(server_dir))?.filter(|(epoch, _): &Arrival| *epoch == arrival.0);
+        if noted.is_some() || migration::has_run(server_dir)? {
+            return note_arrival(server_dir, noted.unwrap_or(arrival));
         }
-        self.stop_locked(place, std::time::Duration::ZERO)?;
-        if let Some(pool) = self.fences.pool_of(place.vps).filter(|pool| parts_of(pool).is_none()) {
-            self.pools.get(&pool)?.wipe(place.vps)?;
+        self.stop_locked(server_dir, std::time::Duration::ZERO)?;
+        if let Some(pool) = self.fences.pool_of(server_dir.vps).filter(|pool| parts_of(pool).is_none()) {
+            self.pools.get(&pool)?.wipe(server_dir.vps)?;
         }
-        records::remove(&place.folder).failed_to("remove the server's definition")
+        records::remove(&server_dir.folder).failed_to("remove the server's definition")
     }
 }
 
-fn note_arrival(place: &InstanceDir, arrival: Arrival) -> Result<(), Problem> {
-    records::write(&Mark::Arrived.path(place), &arrival)?;
-    records::remove(&Mark::Arriving.path(place)).failed_to("note that the machine has arrived")
+fn note_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem> {
+    records::write(&Mark::Arrived.path(server_dir), &arrival)?;
+    records::remove(&Mark::Arriving.path(server_dir)).failed_to("note that the machine has arrived")
 }
 
 /// Receives the files beside the disk, which have at most so many bytes together.

@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use super::history::Run;
 use super::{Entry, Runs};
 use crate::console::{TAIL_BYTES, last_lines_of};
-use crate::engine::{Guest, InstanceDir, Pause};
+use crate::engine::{Guest, ServerDir, Pause};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::qemu::events::{Event, Events};
@@ -25,25 +25,25 @@ pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
 
 pub(super) fn follow(
     runs: Arc<Runs>,
-    place: InstanceDir,
+    server_dir: ServerDir,
     (guest, run): (Box<dyn Guest>, Run),
 ) -> Result<Follower, Problem> {
     let work = move || {
-        let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(place.vps, run, change);
+        let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.vps, run, change);
         let (mut cause, mut console) = (ExitCause::Unknown, Vec::new());
-        let events = Events::connect(&place.folder);
+        let events = Events::connect(&server_dir.folder);
         let has_events = events.is_ok();
         for event in events.into_iter().flatten() {
             match event {
                 Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
                 Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
-                    let _a_full_disk_costs_only_the_log = crate::console::append(&place.folder, &bytes);
+                    let _a_full_disk_costs_only_the_log = crate::console::append(&server_dir.folder, &bytes);
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }
                 Event::Reset => {
-                    crate::qemu::agent::forget(&place);
+                    crate::qemu::agent::forget(&server_dir);
                     edit(&|entry| reset(entry, &console));
                 }
                 Event::PowerOff => cause = ExitCause::Exit(0),

@@ -45,9 +45,9 @@ impl Service {
         other_id: VpsId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let mut place = self.places.of(other_id);
-        place.vps = vps;
-        let taken = engine(store.kind().engine()).snapshot(&place, store, point, context);
-        taken.and(files::remove(&place.folder))
+        let mut server_dir = self.server_dirs.of(other_id);
+        server_dir.vps = vps;
+        let taken = engine(store.kind().engine()).snapshot(&server_dir, store, point, context);
+        taken.and(files::remove(&server_dir.folder))
     }
 }
