@@ -151,7 +151,7 @@ impl Installation {
         let (kept, named): (Vec<_>, Vec<_>) = named.into_iter().partition(|_| is_in_place);
         unused(named.iter().map(|file| &file.to))?;
         moves.extend(named);
-        let text = rewrite::with_places(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
+        let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
         let owned = kept.into_iter().map(|file| file.to).chain(stays.then(|| data.clone())).collect();
         self.make_folders()?;
         if let Err(error) = self.install(&moves, owned, &text) {

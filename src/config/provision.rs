@@ -240,8 +240,8 @@ pub fn provision_joined(
 /// Refuses hosts with unusable values, or with values that another host has.
 pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
     let mut taken = BTreeSet::new();
-    for (place, host) in hosts.iter().enumerate() {
-        let is_taken = hosts.iter().take(place).any(|other| other.name == host.name);
+    for (index, host) in hosts.iter().enumerate() {
+        let is_taken = hosts.iter().take(index).any(|other| other.name == host.name);
         if is_taken || !is_name(&host.name) {
             return Err(ProvisionError::Name { name: host.name.clone() });
         }

@@ -85,7 +85,7 @@ pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result
 }
 
 /// The same configuration with another data directory, and with [`KEY_FILES`] in the folder `keys`.
-pub fn with_places(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
+pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
     let File { host, cluster } = toml::from_str(text)?;
     let path = |path: &Path| {
         let wrong = || RewriteError::Path { key: "host.data", path: path.display().to_string() };

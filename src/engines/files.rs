@@ -80,9 +80,9 @@ pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
 /// Fails if something is mounted on a folder or in it: a removal must not reach into that.
 pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |mount| {
-        let place = mount.mount_point.display();
+        let mount_point = mount.mount_point.display();
         let detail =
-            format!("cannot remove {}: something is mounted on {place}; unmount it", folder.display());
+            format!("cannot remove {}: something is mounted on {mount_point}; unmount it", folder.display());
         Err(Problem::new(ProblemCode::EngineFailed, detail))
     })
 }

@@ -27,7 +27,7 @@ use log_format::ids::RecoveryPointId;
 
 use self::call::Call;
 use self::failure::Failure;
-use self::location::{Location, Place};
+use self::location::{Location, Backend};
 use self::locks::Locks;
 pub(crate) use self::snapshots::Backup;
 use self::snapshots::Listing;
@@ -66,10 +66,10 @@ impl<'a> Repository<'a> {
         let lacks =
             |program, package| missing(format!("{program} is not installed; run `apt install {package}`"));
         let program = program::find("restic").ok_or_else(|| lacks("restic", "restic"))?;
-        match &location.place {
-            Place::Folder(folder) => check_folder(folder, service, pools)?,
-            Place::Ssh(_) if !program::is_installed("ssh") => return Err(lacks("ssh", "openssh-client")),
-            Place::Ssh(host) | Place::Web(host) => check_host(host)?,
+        match &location.backend {
+            Backend::Folder(folder) => check_folder(folder, service, pools)?,
+            Backend::Ssh(_) if !program::is_installed("ssh") => return Err(lacks("ssh", "openssh-client")),
+            Backend::Ssh(host) | Backend::Web(host) => check_host(host)?,
         }
         let home = service.join(HOME_FOLDER);
         for name in [CACHE_FOLDER, ROOT_FOLDER] {

@@ -39,7 +39,7 @@ pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 fn message(panic: &PanicHookInfo<'_>) -> String {
-    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    let location = panic.location().map(ToString::to_string).unwrap_or_default();
     let text: String = panic.payload_as_str().unwrap_or_default().chars().take(MAX_MESSAGE).collect();
-    format!("{place}: {text}")
+    format!("{location}: {text}")
 }

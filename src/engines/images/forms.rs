@@ -16,7 +16,7 @@ use super::compression::with_decompressed;
 use super::layer::{Role, Unpacker, is_folder};
 use super::layout::Layout;
 use super::room::Room;
-use super::source::{Place, Source};
+use super::source::{ImageLocation, Source};
 use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
 use crate::context::CallContext;
@@ -57,9 +57,9 @@ struct ReportingFile<'a> {
 /// Makes the draft's root folder from the source. After an error the draft is unusable.
 pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -> Result<Launch, Problem> {
     let scratch = draft.join(SCRATCH_FOLDER);
-    let launch = match &source.place {
-        Place::File(file) => unpack_archive(source, file, draft, context)?,
-        Place::Folder(top, path) => {
+    let launch = match &source.location {
+        ImageLocation::File(file) => unpack_archive(source, file, draft, context)?,
+        ImageLocation::Folder(top, path) => {
             match source.reader.run(|| recognise(&records::path_of(top))).failed_to("examine the image")?? {
                 Form::RootFileSystem(inner) => {
                     refuse_tag(source)?;
@@ -79,7 +79,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
                 }
             }
         }
-        Place::Registry(reference) => {
+        ImageLocation::Registry(reference) => {
             let downloads = Root::create(&scratch)?;
             registry::download(reference, &scratch, source.reader, &mut Room::around(&downloads)?, context)?;
             unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?

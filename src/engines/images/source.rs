@@ -19,14 +19,14 @@ const MAX_TEXT_BYTES: usize = 4 << 10;
 
 /// An image outside the pools.
 pub(crate) struct Source<'a> {
-    pub(super) place: Place<'a>,
+    pub(super) location: ImageLocation<'a>,
     /// Chooses one of the images of a layout or an archive.
     pub(super) tag: Option<&'a str>,
     /// The image is read with the rights of this user.
     pub(super) reader: User,
 }
 
-pub(super) enum Place<'a> {
+pub(super) enum ImageLocation<'a> {
     File(File),
     /// An open folder, and its path.
     Folder(OwnedFd, &'a Path),
@@ -42,7 +42,7 @@ impl<'a> Source<'a> {
             return Err(invalid(format!("the image's name {} is longer than 4 KiB", quoted(text))));
         }
         if text.starts_with(registry::PREFIX) {
-            return registry::check(text).map(|()| Self { place: Place::Registry(text), tag: None, reader });
+            return registry::check(text).map(|()| Self { location: ImageLocation::Registry(text), tag: None, reader });
         }
         if !text.starts_with('/') {
             return Err(invalid(format!(
@@ -55,7 +55,7 @@ impl<'a> Source<'a> {
         for (path, tag) in [(text, None)].into_iter().chain(splits) {
             let path = Path::new(path);
             match reader.run(|| open(path)).and_then(|opened| opened) {
-                Ok(place) => return Ok(Self { place, tag, reader }),
+                Ok(location) => return Ok(Self { location, tag, reader }),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(reader.unreadable_image(path, &error)),
             }
@@ -68,16 +68,16 @@ impl<'a> Source<'a> {
         let mut hasher = blake3::Hasher::new();
         // Another version of the program may unpack the same source differently.
         hasher.update(format!("{} {:?}\n", env!("CARGO_PKG_VERSION"), self.tag).as_bytes());
-        match &self.place {
-            Place::File(file) => {
+        match &self.location {
+            ImageLocation::File(file) => {
                 folder::hash_state(&file.metadata().failed_to("examine the image")?, &mut hasher)
             }
-            Place::Folder(top, _) => {
+            ImageLocation::Folder(top, _) => {
                 self.reader
                     .run(|| forms::hash_folder(top, &mut hasher, context))
                     .failed_to("examine the image")??;
             }
-            Place::Registry(reference) => {
+            ImageLocation::Registry(reference) => {
                 hasher.update(registry::manifest(reference, self.reader, context)?.as_bytes());
             }
         }
@@ -85,12 +85,12 @@ impl<'a> Source<'a> {
     }
 }
 
-fn open(path: &Path) -> io::Result<Place<'_>> {
+fn open(path: &Path) -> io::Result<ImageLocation<'_>> {
     // Refuse the magic links in /proc/self, which would lead to the service's own files.
     let found =
         openat2(CWD, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?;
     if fs::metadata(records::path_of(&found))?.is_dir() {
-        return fs::read_dir(records::path_of(&found)).map(|_| Place::Folder(found, path));
+        return fs::read_dir(records::path_of(&found)).map(|_| ImageLocation::Folder(found, path));
     }
-    records::reopen_regular_file(&found).map(Place::File)
+    records::reopen_regular_file(&found).map(ImageLocation::File)
 }

@@ -101,8 +101,8 @@ fn changeable_lines(definition: &RunConfig, names: &CardNames, machine: &Machine
     if definition.card.is_none() {
         lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));
     }
-    for (place, card) in definition.cards().enumerate() {
-        lines.extend(card_lines(definition, names, card).iter().map(|line| format!("net.{place}.{line}")));
+    for (index, card) in definition.cards().enumerate() {
+        lines.extend(card_lines(definition, names, card).iter().map(|line| format!("net.{index}.{line}")));
     }
     lines
 }

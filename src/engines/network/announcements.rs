@@ -67,8 +67,8 @@ pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
             frames.extend(question.frame().map(|frame| (name.clone(), frame)));
         }
     }
-    for (place, (name, frame)) in frames.into_iter().take(MAX_ADDRESSES).enumerate() {
-        if place > 0 {
+    for (index, (name, frame)) in frames.into_iter().take(MAX_ADDRESSES).enumerate() {
+        if index > 0 {
             await_turn();
         }
         let mut sender = open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;

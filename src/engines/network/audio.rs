@@ -122,7 +122,7 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
         |address, port| SocketAddr::new(Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(), half(port));
     let id = StreamId { source: end(4, 40), destination: end(20, 42), ssrc: word(key, 36) };
     if half(46) != 0 {
-        let words = std::array::from_fn(|place| u32::from_be_bytes(bytes(value, 16 + 4 * place)));
+        let words = std::array::from_fn(|index| u32::from_be_bytes(bytes(value, 16 + 4 * index)));
         return server.reports.push((id, ReportHead { at: long(value, 8), words }));
     }
     let timing = |at| Timing {

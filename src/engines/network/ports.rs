@@ -22,9 +22,9 @@ const HIGHEST_UNICAST_MAC_BYTE: u8 = 0xfe;
 pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 
 /// The name of the tap interface for a virtual machine's card; `place` is the card's index.
-pub(crate) fn tap_name(machine: &str, place: usize) -> String {
+pub(crate) fn tap_name(machine: &str, index: usize) -> String {
     // The first card hashes the bare name, to match machines that an earlier version started.
-    let card = if place == 0 { machine.to_owned() } else { format!("{machine}/{place}") };
+    let card = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };
     let hash = ring::digest::digest(&ring::digest::SHA256, card.as_bytes());
     format!("{}{:.*}", TAP_NAME_FORMAT.0, TAP_NAME_FORMAT.1, HEXLOWER.encode(hash.as_ref()))
 }

@@ -28,7 +28,7 @@ pub(crate) fn of_links() -> io::Result<BTreeMap<u32, Traffic>> {
         let number = u32::from_ne_bytes(*body.get(4..)?.first_chunk()?);
         let counters = attribute(body.get(MESSAGE_BYTES..)?, IFLA_STATS_LINK_64)?;
         // `rtnl_link_stats64` begins with the two counts of packets, then those of bytes.
-        let counter = |place: usize| Some(u64::from_ne_bytes(*counters.get(place * 8..)?.first_chunk()?));
+        let counter = |index: usize| Some(u64::from_ne_bytes(*counters.get(index * 8..)?.first_chunk()?));
         Some((number, Traffic { received_bytes: counter(2)?, sent_bytes: counter(3)? }))
     })?;
     Ok(links.into_iter().collect())

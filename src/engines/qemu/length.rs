@@ -46,7 +46,7 @@ fn end_by_gpt(file: &File) -> Option<u64> {
         .into_iter()
         .find(|at| number(file, *at, 8) == Some(u64::from_le_bytes(*b"EFI PART")))?;
     let (table, size) = (number(file, sector + 72, 4)? * sector, number(file, sector + 84, 4)?);
-    let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|place| table + place * size);
+    let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|index| table + index * size);
     let last_sectors = entries
         .filter(|entry| number(file, *entry, 8) != Some(0))
         .filter_map(|entry| number(file, entry + 40, 8));

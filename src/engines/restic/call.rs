@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::Repository;
 use super::failure::{Failure, Messages, TIMEOUT};
-use super::location::Place;
+use super::location::Backend;
 use super::sandbox::{self, Mounts};
 use crate::problem::IoContext;
 use crate::process::{Process, wait_for};
@@ -136,7 +136,7 @@ impl Repository<'_> {
 
     /// restic 0.14 can hang or crash without a word when its folder is full.
     fn is_folder_full(&self) -> bool {
-        let Place::Folder(folder) = &self.location.place else { return false };
+        let Backend::Folder(folder) = &self.location.backend else { return false };
         rustix::fs::statvfs(folder)
             .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_BELOW_BYTES)
     }
@@ -147,7 +147,7 @@ impl Repository<'_> {
             program: &self.program,
             cache: &self.home.join(super::CACHE_FOLDER),
             server: call.folder,
-            repository: if let Place::Folder(folder) = &self.location.place { Some(folder) } else { None },
+            repository: if let Backend::Folder(folder) = &self.location.backend { Some(folder) } else { None },
             may_write_repository: call.writes,
             host_name: call.unlocks_as.unwrap_or(&self.locks.host_name),
             has_own_pids: call.unlocks_as.is_some(),

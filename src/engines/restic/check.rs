@@ -16,7 +16,7 @@ use ring::digest::{Context, SHA256};
 use super::Repository;
 use super::call::Call;
 use super::failure::{Cause, Failure};
-use super::location::Place;
+use super::location::Backend;
 use super::snapshots::{Listing, TAG, is_id};
 use crate::problem::IoContext;
 use crate::records;
@@ -119,13 +119,13 @@ impl Repository<'_> {
             && !self.help("repair packs")?.contains("experimental");
         let mut has_packs = false;
         for file in &damage.changed {
-            match (file, &self.location.place) {
+            match (file, &self.location.backend) {
                 (Changed::Pack(id), _) if can_salvage => {
                     salvage.arguments.push(id.clone());
                     has_packs = true;
                 }
-                (_, Place::Folder(folder)) => set_aside(folder, file).failed_to("set a damaged file aside")?,
-                (_, Place::Web(_) | Place::Ssh(_)) => {
+                (_, Backend::Folder(folder)) => set_aside(folder, file).failed_to("set a damaged file aside")?,
+                (_, Backend::Web(_) | Backend::Ssh(_)) => {
                     let (folder, id) = file.place();
                     let advice = format!(
                         "this restic cannot remove {folder}/{id:.10}…; move that file away on the server"

@@ -244,50 +244,50 @@ impl<'a> Messages<'a> {
     }
 
     fn explain(&self, cause: Cause, said: &str) -> Failure {
-        let place = quoted(&self.location.shown);
+        let location = quoted(&self.location.shown);
         let (code, detail) = match cause {
             Cause::WrongPassword => {
-                (ProblemCode::Invalid, format!("the password does not open the repository {place}"))
+                (ProblemCode::Invalid, format!("the password does not open the repository {location}"))
             }
-            Cause::Full => (ProblemCode::NoSpace, format!("the repository {place} is full; make room there")),
+            Cause::Full => (ProblemCode::NoSpace, format!("the repository {location} is full; make room there")),
             Cause::Locked => (
                 ProblemCode::EngineFailed,
                 format!(
-                    "another restic has locked the repository {place}; the lock of one that was killed \
+                    "another restic has locked the repository {location}; the lock of one that was killed \
                      ends after 30 minutes"
                 ),
             ),
             Cause::Untrusted => (
                 ProblemCode::Invalid,
                 format!(
-                    "the server of {place} is not trusted; check SFTP_HOST_KEY or CA_CERTIFICATE: {said}"
+                    "the server of {location} is not trusted; check SFTP_HOST_KEY or CA_CERTIFICATE: {said}"
                 ),
             ),
             Cause::Refused => (
                 ProblemCode::Invalid,
-                format!("the server of {place} refuses the keys or the request: {said}"),
+                format!("the server of {location} refuses the keys or the request: {said}"),
             ),
             Cause::Unreachable => {
-                (ProblemCode::TargetUnreachable, format!("cannot reach the repository {place}: {said}"))
+                (ProblemCode::TargetUnreachable, format!("cannot reach the repository {location}: {said}"))
             }
             Cause::NoSession => (
                 ProblemCode::Invalid,
                 format!(
-                    "ssh cannot sign in at {place}; check the address, SFTP_HOST_KEY and SFTP_PRIVATE_KEY"
+                    "ssh cannot sign in at {location}; check the address, SFTP_HOST_KEY and SFTP_PRIVATE_KEY"
                 ),
             ),
-            Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {place}")),
+            Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {location}")),
             Cause::Stalled => (
                 ProblemCode::CopyTimeout,
-                format!("the repository {place} has been silent for {} s: {said}", TIMEOUT.as_secs()),
+                format!("the repository {location} has been silent for {} s: {said}", TIMEOUT.as_secs()),
             ),
             Cause::Incomplete => {
                 (ProblemCode::EngineFailed, format!("restic could not read all files of the server: {said}"))
             }
             Cause::Damaged | Cause::BadParent => {
-                (ProblemCode::EngineFailed, format!("{DAMAGE_PREFIX} {place}: {said}"))
+                (ProblemCode::EngineFailed, format!("{DAMAGE_PREFIX} {location}: {said}"))
             }
-            Cause::Other => (ProblemCode::EngineFailed, format!("restic failed in {place}: {said}")),
+            Cause::Other => (ProblemCode::EngineFailed, format!("restic failed in {location}: {said}")),
         };
         Failure { cause, problem: Problem::new(code, detail) }
     }

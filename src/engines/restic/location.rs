@@ -40,7 +40,7 @@ type Variables<'a> = BTreeMap<&'a str, &'a str>;
 
 /// Where a repository is.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Backend {
     Folder(PathBuf),
     /// The name or the address of a server for S3 or REST.
     Web(String),
@@ -52,7 +52,7 @@ pub(super) enum Place {
 pub(super) struct Location {
     /// The address as the user gave it. It has no password.
     pub(super) shown: String,
-    pub(super) place: Place,
+    pub(super) backend: Backend,
     pub(super) environment: Vec<(&'static str, String)>,
     /// Paths in the sandbox, with their contents.
     pub(super) files: Vec<(&'static str, String)>,
@@ -75,7 +75,7 @@ impl Location {
         let hidden = hidden.map(|(_, value)| *value).chain([password.as_str()]);
         let mut location = Self {
             shown: text.to_owned(),
-            place: Place::Folder(text.into()),
+            backend: Backend::Folder(text.into()),
             environment: vec![("RESTIC_PASSWORD", password.clone())],
             files: Vec::new(),
             secrets: hidden.flat_map(|value| [percent_encoded(value), value.to_owned()]).collect(),
@@ -107,13 +107,13 @@ impl Location {
         for name in [S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION] {
             self.environment.extend(variables.get(name).map(|value| (name, (*value).to_owned())));
         }
-        self.place = Place::Web(host);
+        self.backend = Backend::Web(host);
         Ok(self.shown.clone())
     }
 
     fn use_rest(&mut self, url: &str, variables: &Variables<'_>) -> Result<String, Problem> {
         let rest = without_web_scheme(url).ok_or_else(|| self.malformed())?;
-        self.place = Place::Web(self.split_url(rest)?.0);
+        self.backend = Backend::Web(self.split_url(rest)?.0);
         check_variables(variables, "a REST server", &[REST_USER, REST_PASSWORD, CERTIFICATE])?;
         if !variables.contains_key(REST_USER) && !variables.contains_key(REST_PASSWORD) {
             return Ok(self.shown.clone());
@@ -129,7 +129,7 @@ impl Location {
         let (account, path) = parts.ok_or_else(|| self.malformed())?;
         let (user, server) = account.split_once('@').ok_or_else(|| self.malformed())?;
         let host = host_of(server).filter(|_| is_plain_name(user) && !path.is_empty());
-        self.place = Place::Ssh(host.ok_or_else(|| self.malformed())?);
+        self.backend = Backend::Ssh(host.ok_or_else(|| self.malformed())?);
         check_variables(variables, "SFTP", &[SFTP_KEY, SFTP_HOST_KEY])?;
         let [key, host_key] = require(variables, "SFTP", [SFTP_KEY, SFTP_HOST_KEY])?;
         self.files.extend([
@@ -278,7 +278,7 @@ mod tests {
         }
         let keys = [(SFTP_KEY, "-----BEGIN KEY-----\\nAA"), (SFTP_HOST_KEY, "name ssh-ed25519 AAAA note")];
         let sftp = parse("sftp://me@[2001:db8::1]:2222//srv", &keys).unwrap();
-        assert_eq!(sftp.place, Place::Ssh("2001:db8::1".to_owned()));
+        assert_eq!(sftp.backend, Backend::Ssh("2001:db8::1".to_owned()));
         assert_eq!(sftp.files.last().unwrap().1, "repository ssh-ed25519 AAAA\n");
     }
 

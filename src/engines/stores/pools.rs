@@ -102,7 +102,7 @@ impl Pools {
         let record =
             Record { name: name.to_owned(), kind, site: site.clone(), is_made: false, is_removed: false };
         let mut others = held(&self.records).clone();
-        let earlier = others.iter().position(|other| other.name == name).map(|place| others.remove(place));
+        let earlier = others.iter().position(|other| other.name == name).map(|index| others.remove(index));
         let is_repeated = earlier.is_some();
         match earlier {
             Some(earlier) if earlier.is_made && (earlier.kind, &earlier.site) == (kind, site) => {
@@ -247,13 +247,13 @@ impl Pools {
 
     fn check(&self, record: &Record, others: &[Record]) -> Result<(), Problem> {
         Self::check_name_and_kind(record, others)?;
-        self.site(record).check(&self.folder, &self.taken_places(others))
+        self.site(record).check(&self.folder, &self.taken_locations(others))
     }
 
     /// The locations of these pools and of the service.
-    fn taken_places(&self, pools: &[Record]) -> Vec<String> {
-        let places = pools.iter().map(|other| self.site(other).location());
-        places.chain([self.folder.display().to_string()]).collect()
+    fn taken_locations(&self, pools: &[Record]) -> Vec<String> {
+        let locations = pools.iter().map(|other| self.site(other).location());
+        locations.chain([self.folder.display().to_string()]).collect()
     }
 
     fn check_name_and_kind(record: &Record, others: &[Record]) -> Result<(), Problem> {

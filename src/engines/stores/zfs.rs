@@ -572,8 +572,8 @@ impl VolumeStore for Zfs {
             .names_of(header)
             .and_then(|names| program::copy_output(command("zfs").arg("send").args(names), out, context));
         let mut sending = self.sending();
-        if let Some(place) = sending.iter().position(|vps| *vps == header.vps) {
-            sending.swap_remove(place);
+        if let Some(index) = sending.iter().position(|vps| *vps == header.vps) {
+            sending.swap_remove(index);
         }
         drop(sending);
         self.clean_up(header.vps);

@@ -47,8 +47,8 @@ impl Entries {
             return Err("the event stands behind its record");
         }
         if let Event::Chapter(ChapterEvent::Sealed(agreed)) = &event {
-            let place = usize::try_from(agreed.chapter.get().wrapping_sub(1)).unwrap_or(usize::MAX);
-            if seals.get(place).is_some_and(|seal| *seal != hex(&agreed.seal)) {
+            let position = usize::try_from(agreed.chapter.get().wrapping_sub(1)).unwrap_or(usize::MAX);
+            if seals.get(position).is_some_and(|seal| *seal != hex(&agreed.seal)) {
                 return Err("the cluster agreed on another seal than the file has");
             }
         }
@@ -103,8 +103,8 @@ impl Entries {
 
 /// Exports of earlier versions have whole URLs in their events, and this part of them in their
 /// records. What today's exports show of a URL stays as it is.
-fn url_in_record(place: TextLocation, url: &[u8]) -> Option<String> {
-    let marks: &[char] = match (place.owner, place.variant, place.field) {
+fn url_in_record(position: TextLocation, url: &[u8]) -> Option<String> {
+    let marks: &[char] = match (position.owner, position.variant, position.field) {
         ("SettingChange", "Webhook", _) => &['/', '?'],
         ("FeedSubscribed", _, "url") => &['?'],
         _ => return None,

@@ -127,8 +127,8 @@ struct Delays {
 
 impl Delays {
     fn note(&mut self, delay: Duration) {
-        let place = BOUNDS_US.iter().position(|bound| delay <= Duration::from_micros(*bound));
-        if let Some(count) = self.counts.get_mut(place.unwrap_or(BOUNDS_US.len())) {
+        let index = BOUNDS_US.iter().position(|bound| delay <= Duration::from_micros(*bound));
+        if let Some(count) = self.counts.get_mut(index.unwrap_or(BOUNDS_US.len())) {
             *count = count.saturating_add(1);
         }
         self.sum = self.sum.saturating_add(delay);
@@ -143,8 +143,8 @@ impl Delays {
             upto = upto.saturating_add(*count);
             wanted <= upto
         };
-        let place = self.counts.iter().position(is_reached).filter(|_| 0 < all)?;
-        BOUNDS_US.get(place).or(BOUNDS_US.last()).copied().map(Duration::from_micros)
+        let index = self.counts.iter().position(is_reached).filter(|_| 0 < all)?;
+        BOUNDS_US.get(index).or(BOUNDS_US.last()).copied().map(Duration::from_micros)
     }
 
     fn read(&self) -> DropDelays {

@@ -65,10 +65,10 @@ proptest! {
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..8),
     ) {
         let mut archive = sample();
-        let used: Vec<_> = (0..archive.len()).filter(|place| archive[*place] != 0).collect();
-        for (place, value) in changes {
+        let used: Vec<_> = (0..archive.len()).filter(|index| archive[*index] != 0).collect();
+        for (index, value) in changes {
             // Half of the changes are digits, which get past the parsers of numbers.
-            archive[*place.get(&used)] = if value < 128 { b'0' + value % 10 } else { value };
+            archive[*index.get(&used)] = if value < 128 { b'0' + value % 10 } else { value };
         }
         // With right checksums, the damage in a header gets past the first check.
         for block in archive.as_chunks_mut::<512>().0.iter_mut().filter(|block| block[257..262] == *b"ustar") {

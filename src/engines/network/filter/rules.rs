@@ -302,7 +302,7 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
 
 /// Replaces the words in their order, and then those that are the same for all settings.
 fn fill(template: &str, table: &str, id: &CardId, mut words: Vec<(&'static str, String)>) -> String {
-    words.extend(KINDS.iter().enumerate().map(|(place, (word, _))| (*word, place.to_string())));
+    words.extend(KINDS.iter().enumerate().map(|(index, (word, _))| (*word, index.to_string())));
     words.extend(inbound::fixed_words());
     words.extend([
         ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),

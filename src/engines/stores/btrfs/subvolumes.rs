@@ -69,8 +69,8 @@ pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
     if !paths.is_empty()
         && let Some(mount) = files::mount_in(volume)?
     {
-        let place = quoted(mount.mount_point.display());
-        return Err(invalid(format!("what is mounted on {place} may hide a subvolume; unmount it")));
+        let mount_point = quoted(mount.mount_point.display());
+        return Err(invalid(format!("what is mounted on {mount_point} may hide a subvolume; unmount it")));
     }
     Ok(paths.into_iter().map(|(_, path)| path).collect())
 }

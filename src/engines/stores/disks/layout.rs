@@ -42,10 +42,10 @@ impl Layout {
                 .sum()
         };
         let wrong = Vec::from_iter(devices.iter().map(|own| count(&own.disk.name, "corruption_errs")));
-        for (place, Device { disk, .. }) in devices.iter_mut().enumerate() {
+        for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
             // A guest can cause wrong checksums with direct writes, but then in each copy.
-            let others = wrong.iter().enumerate().filter(|own| own.0 != place).map(|own| *own.1).max();
-            let own = wrong.get(place).filter(|own| others.is_some_and(|most| most < **own / 2));
+            let others = wrong.iter().enumerate().filter(|own| own.0 != index).map(|own| *own.1).max();
+            let own = wrong.get(index).filter(|own| others.is_some_and(|most| most < **own / 2));
             disk.errors =
                 count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + own.unwrap_or(&0);
         }

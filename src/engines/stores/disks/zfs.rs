@@ -89,7 +89,7 @@ fn disks_in(status: &str) -> Vec<Disk> {
     let table = status.lines().skip_while(|line| !line.trim_start().starts_with("NAME")).skip(1);
     let rows = Vec::from_iter(table.take_while(|line| !line.trim().is_empty()));
     let depth = |line: &str| line.len() - line.trim_start().len();
-    let leaf = |(place, line): (usize, &&str)| {
+    let leaf = |(index, line): (usize, &&str)| {
         let words = Vec::from_iter(line.split_whitespace());
         let [id, state, read, write, checksum, ..] = words.as_slice() else { return None };
         // Large counts are written like 4.8K.
@@ -98,7 +98,7 @@ fn disks_in(status: &str) -> Vec<Disk> {
         let errors = [read, write, checksum].map(count).iter().sum::<u64>() + u64::from(*state == "DEGRADED");
         let disk =
             Disk { id: (*id).to_owned(), name: (!ABSENT.contains(state)).then(|| (*id).to_owned()), errors };
-        rows.get(place + 1).is_none_or(|next| depth(next) <= depth(line)).then_some(disk)
+        rows.get(index + 1).is_none_or(|next| depth(next) <= depth(line)).then_some(disk)
     };
     rows.iter().enumerate().filter_map(leaf).collect()
 }

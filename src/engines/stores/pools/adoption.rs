@@ -36,16 +36,16 @@ impl Pools {
         self.finish_removal(name)?;
         let FoundPool { kind, site, file } = find(path)?;
         let record = Record { name: name.to_owned(), kind, site, is_made: true, is_removed: false };
-        let place = match (&file, &record.site) {
+        let location = match (&file, &record.site) {
             (Some(file), _) => file.display().to_string(),
             (None, _) => self.site(&record).location(),
         };
         let mut all = held(&self.records).clone();
-        match all.iter().find(|other| other.name == name || self.site(other).location() == place) {
+        match all.iter().find(|other| other.name == name || self.site(other).location() == location) {
             Some(own) if own.name != name => {
                 return Err(invalid(format!("that is this host's pool {} already", own.name)));
             }
-            Some(own) if own.is_made && self.site(own).location() == place => return Ok(()),
+            Some(own) if own.is_made && self.site(own).location() == location => return Ok(()),
             Some(_) => {
                 let taken = FailureSentence::PoolExists.with(&[&name]);
                 return Err(invalid(format!("{taken}; give another name with `--name`")));
@@ -53,7 +53,7 @@ impl Pools {
             None => Self::check_name_and_kind(&record, &all)?,
         }
         let site = self.site(&record);
-        self.check_place(&site, &place, &all)?;
+        self.check_location(&site, &location, &all)?;
         files::make_folder(&site.records)?;
         let opened = site.connect(file.as_deref(), context).and_then(|()| site.open());
         let store = opened.inspect_err(|_| site.disconnect())?;
@@ -63,10 +63,10 @@ impl Pools {
         Ok(())
     }
 
-    fn check_place(&self, site: &Site<'_>, place: &str, others: &[Record]) -> Result<(), Problem> {
-        let mut taken = self.taken_places(others);
+    fn check_location(&self, site: &Site<'_>, location: &str, others: &[Record]) -> Result<(), Problem> {
+        let mut taken = self.taken_locations(others);
         // After the loss of pools.json, a pool is still in the folder that has its name.
-        match Path::new(place)
+        match Path::new(location)
             .strip_prefix(self.folder.join("pools"))
             .ok()
             .and_then(|rest| rest.iter().next())
@@ -76,12 +76,12 @@ impl Pools {
                 return Err(invalid(FailureSentence::PoolKeepsName.with(&[&own.display()])));
             }
             // The links of an interrupted attempt lead to the same file.
-            None if site.location() == place && matches!(site.record.site, PoolSite::Loop(_)) => {}
+            None if site.location() == location && matches!(site.record.site, PoolSite::Loop(_)) => {}
             None => site.check_vacant()?,
         }
-        let flaw = place.starts_with('/').then(|| flaw_of(place, &taken)).flatten();
+        let flaw = location.starts_with('/').then(|| flaw_of(location, &taken)).flatten();
         flaw.map_or(Ok(()), |why| {
-            Err(invalid(format!("{} {why}; only root may own and change a pool", quoted(place))))
+            Err(invalid(format!("{} {why}; only root may own and change a pool", quoted(location))))
         })
     }
 }

@@ -73,7 +73,7 @@ impl Pools {
     pub(super) fn finish_removal(&self, name: &str) -> Result<(), Problem> {
         let mut records = held(&self.records).clone();
         let marked = records.iter().position(|record| record.is_removed && record.name == name);
-        let Some(record) = marked.map(|place| records.remove(place)) else { return Ok(()) };
+        let Some(record) = marked.map(|index| records.remove(index)) else { return Ok(()) };
         self.site(&record).delete()?;
         self.save(records)
     }

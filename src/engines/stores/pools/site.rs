@@ -51,7 +51,7 @@ impl Site<'_> {
                 let own = self.records.join(LOOP_FILE);
                 fs::read_link(&own).unwrap_or(own).display().to_string()
             }
-            PoolSite::Existing(place) => place.clone(),
+            PoolSite::Existing(location) => location.clone(),
         }
     }
 

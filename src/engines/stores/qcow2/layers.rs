@@ -162,7 +162,7 @@ impl Disk {
         for (number, layer) in (1..).zip(kept.iter().filter_map(|layer| self.layers.get(*layer))) {
             link_or_copy(&layer.path, &folder.join(format!("{number}")), context)?;
         }
-        let number_of = |old| kept.iter().position(|layer| *layer == old).map_or(0, |place| place as u64 + 1);
+        let number_of = |old| kept.iter().position(|layer| *layer == old).map_or(0, |index| index as u64 + 1);
         let layer_of =
             |old: Option<usize>, change| old.map(number_of).or((change == Some(true)).then_some(0));
         let all = extents::combine((&self.extents, changes), length, layer_of);

@@ -111,10 +111,10 @@ impl Device<'_> {
 
     /// Mounts the image so that nothing in it changes, and no client loses its lock.
     pub(super) fn mount_for_reading(&self) -> Result<(), Problem> {
-        let place = self.mount_point();
-        let source = files::make_folder(&place).and_then(|()| self.map_as(false))?;
+        let mount_point = self.mount_point();
+        let source = files::make_folder(&mount_point).and_then(|()| self.map_as(false))?;
         let options = format!("ro,rescue=nologreplay{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
-        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&place))
+        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))
     }
 
     fn map_as(&self, is_written: bool) -> Result<PathBuf, Problem> {
@@ -145,7 +145,7 @@ impl Device<'_> {
 
     /// Mounts what [`Self::map`] has returned. Only a new image without a file system gets one.
     pub(super) fn mount(&self, source: &Path, is_new: bool) -> Result<(), Problem> {
-        let (mut magic, place) = ([0; 8], self.mount_point());
+        let (mut magic, mount_point) = ([0; 8], self.mount_point());
         File::open(source)
             .and_then(|file| file.read_exact_at(&mut magic, MAGIC.0))
             .failed_to("read the image")?;
@@ -153,14 +153,14 @@ impl Device<'_> {
             // Ceph keeps several copies of the metadata already.
             run(command("mkfs.btrfs").args(["-q", "-f", "--nodiscard", "-m", "single"]).arg(source))?;
         }
-        files::make_folder(&place)?;
+        files::make_folder(&mount_point)?;
         let options = format!("{MOUNT_OPTIONS}{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
-        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&place))?;
+        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))?;
         if let Some(own) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
             let _else_read_data_is_cached_twice =
                 run(command("losetup").args(["--direct-io=on", &own.device]));
         }
-        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(place))
+        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(mount_point))
     }
 
     /// Writes what waits in the page cache.
@@ -206,9 +206,9 @@ impl Device<'_> {
     }
 }
 
-fn unmount(place: &Path) -> Result<(), Problem> {
-    files::mount_in(place)?
-        .map_or(Ok(()), |_| run(command("umount").args(["--lazy", "--no-canonicalize"]).arg(place)))
+fn unmount(mount_point: &Path) -> Result<(), Problem> {
+    files::mount_in(mount_point)?
+        .map_or(Ok(()), |_| run(command("umount").args(["--lazy", "--no-canonicalize"]).arg(mount_point)))
 }
 
 pub(super) fn explain_missing_driver(problem: Problem) -> Problem {

@@ -187,7 +187,7 @@ impl SharedPool {
 /// Reads the file `stat` of a block device: its completed reads, writes, discards and flushes, and
 /// whether any request is in flight.
 fn requests_in(stat: &str) -> Option<(u64, bool)> {
-    let number_of = |place| stat.split_whitespace().nth(place)?.parse::<u64>().ok();
+    let number_of = |index| stat.split_whitespace().nth(index)?.parse::<u64>().ok();
     Some(([0, 4, 11, 15].into_iter().filter_map(number_of).sum(), 0 < number_of(8)?))
 }
 

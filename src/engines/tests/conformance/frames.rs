@@ -164,14 +164,14 @@ fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
 /// Sends frames from the guest. Returns the names of those that reach the bridge: first the ones
 /// without the mark, then the ones with it. The destination of a frame tells its place in the list.
 fn arrivals(host: &Host, frames: &[(&'static str, Frame)]) -> [Vec<&'static str>; 2] {
-    let to = |place: usize| Mac([2, 0xee, 0, 0, 0, place as u8]);
+    let to = |index: usize| Mac([2, 0xee, 0, 0, 0, index as u8]);
     let listed = |set: &str| host.run(&format!("nft list set bridge seen {set}"));
     host.run("nft flush set bridge seen plain ; flush set bridge seen marked");
     let all = frames.iter().map(|(_, frame)| frame.clone()).chain([arp(mac(1), OWN4)]);
-    send(host, all.enumerate().map(|(place, frame)| (to(place), frame)));
+    send(host, all.enumerate().map(|(index, frame)| (to(index), frame)));
     wait_until("the last frame has come", || listed("plain").contains(&to(frames.len()).to_string()));
     ["plain", "marked"].map(listed).map(|listed| {
-        let come = frames.iter().enumerate().filter(|(place, _)| listed.contains(&to(*place).to_string()));
+        let come = frames.iter().enumerate().filter(|(index, _)| listed.contains(&to(*index).to_string()));
         come.map(|(_, (name, _))| *name).collect()
     })
 }

@@ -18,13 +18,13 @@ pub(super) struct CustomerSessions {
 }
 
 /// Keeps a session counted until it is dropped.
-pub(super) struct SessionPlace {
+pub(super) struct SessionPermit {
     _of_server: Place<VpsId>,
     _of_partition: Place<String>,
 }
 
 impl CustomerSessions {
-    pub(super) fn admit(&self, vps: VpsId, partition: String) -> Result<SessionPlace, Problem> {
+    pub(super) fn admit(&self, vps: VpsId, partition: String) -> Result<SessionPermit, Problem> {
         let too_many = |place: &str| {
             let detail = format!(
                 "too many commands, shells, logs and copies are open in {place}; end one and try again"
@@ -33,7 +33,7 @@ impl CustomerSessions {
         };
         let _of_server = self.by_server.take(vps, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
         let share = self.by_partition.take_share(&[partition], usize::MAX, MAX_IN_ALL_SERVERS);
-        Ok(SessionPlace {
+        Ok(SessionPermit {
             _of_server,
             _of_partition: share.ok_or_else(|| too_many("the servers of this host"))?,
         })

@@ -263,7 +263,7 @@ impl EngineHost {
             if let Err(error) = self.serve_session(from, stream).await {
                 tracing::debug!(%from, %error, "a session of another host was cut");
             }
-        } else if let Ok(_place) = self.incoming_transfers.try_acquire() {
+        } else if let Ok(_permit) = self.incoming_transfers.try_acquire() {
             self.receive_snapshot(from, stream).await;
         } else {
             tracing::info!(%from, "refused a transfer, since {MAX_INCOMING_TRANSFERS} are at work");

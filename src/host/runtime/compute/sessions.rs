@@ -25,7 +25,7 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use super::customer_sessions::SessionPlace;
+use super::customer_sessions::SessionPermit;
 use super::host::{EngineHost, SESSION_STREAM_BYTE};
 
 /// The most frames that wait in each direction. A full queue makes their sender wait.
@@ -61,8 +61,8 @@ impl EngineHost {
         let opening = async {
             let interrupted = lost("has lost the session; its engine service or the connection has ended");
             if host == self.local_host_id() {
-                let place = if is_provider { None } else { self.customer_place(&request)? };
-                return Ok(connect_channels(self.client.open_session(request).await?, interrupted, place));
+                let permit = if is_provider { None } else { self.customer_permit(&request)? };
+                return Ok(connect_channels(self.client.open_session(request).await?, interrupted, permit));
             }
             let mut stream = self.open_stream_to(host).await?;
             match ask_for_session(&mut stream, &request).await {
@@ -88,7 +88,7 @@ impl EngineHost {
         };
         let Frame::Data(json) = timeout(OPEN_TIMEOUT, reading).await?? else { return Ok(()) };
         match self.open_for_peer(from, serde_json::from_slice(&json)?).await {
-            Ok((service, _place)) => {
+            Ok((service, _permit)) => {
                 write_frame(&mut stream, Frame::End).await?;
                 relay(stream, service, &socket).await
             }
@@ -100,7 +100,7 @@ impl EngineHost {
         &self,
         from: HostId,
         request: SessionRequest,
-    ) -> Result<(UnixStream, Option<SessionPlace>), Problem> {
+    ) -> Result<(UnixStream, Option<SessionPermit>), Problem> {
         if self.is_sensor_only(from) {
             return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
         }
@@ -122,12 +122,12 @@ impl EngineHost {
             return Ok((self.client.open_session(request).await?, None));
         }
         // The request does not name its caller, so it counts for the server's partition.
-        let place = self.customer_place(&request)?;
-        Ok((self.client.open_session(request).await?, place))
+        let permit = self.customer_permit(&request)?;
+        Ok((self.client.open_session(request).await?, permit))
     }
 
     /// Takes a place for a session, if it enters a customer's server or one of its backups.
-    fn customer_place(&self, request: &SessionRequest) -> Result<Option<SessionPlace>, Problem> {
+    fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
         let Some(vps) = request.vps() else { return Ok(None) };
         let partition = {
             let views = self.host.views();
@@ -162,13 +162,13 @@ fn keep_alive(socket: &Socket) -> io::Result<()> {
 fn connect_channels(
     connection: impl AsyncRead + AsyncWrite + Send + 'static,
     interrupted: Problem,
-    place: Option<SessionPlace>,
+    permit: Option<SessionPermit>,
 ) -> GuestSession {
     let ((input, mut inputs), (outputs, output)) =
         (mpsc::channel(QUEUED_FRAMES), mpsc::channel(QUEUED_FRAMES));
     let (mut reader, mut writer) = tokio::io::split(connection);
     tokio::spawn(async move {
-        let _place = place;
+        let _permit = permit;
         let sending = async move {
             while let Some(frame) = inputs.recv().await
                 && write_frame(&mut writer, frame).await.is_ok()

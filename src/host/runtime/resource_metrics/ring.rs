@@ -69,19 +69,19 @@ impl Values {
         Self { cpu, memory_bytes, disk_bytes, received, sent, phones, calls }
     }
 
-    fn get(self, place: usize) -> Option<u64> {
-        self.to_array().get(place).copied().flatten()
+    fn get(self, index: usize) -> Option<u64> {
+        self.to_array().get(index).copied().flatten()
     }
 
     /// These values, and those of `other` where they are unknown.
     fn or(self, other: Self) -> Self {
-        Self::from_fn(|place| self.get(place).or(other.get(place)))
+        Self::from_fn(|index| self.get(index).or(other.get(index)))
     }
 
     /// The mean of what is known of some minutes. Calls come and go, so their peak is kept.
     fn of_hour(minutes: &[Self]) -> Self {
-        let means = Self::from_fn(|place| {
-            let known = || minutes.iter().filter_map(move |minute| minute.get(place)).map(u128::from);
+        let means = Self::from_fn(|index| {
+            let known = || minutes.iter().filter_map(move |minute| minute.get(index)).map(u128::from);
             let count = known().count() as u128;
             (known().sum::<u128>() + count / 2).checked_div(count)?.try_into().ok()
         });
@@ -115,10 +115,10 @@ impl Point {
     fn decode(slot: &[u8], number: u32) -> Option<Self> {
         let (checked, sum) = slot.split_last_chunk()?;
         let (values, stored_number) = checked.split_last_chunk()?;
-        let value = |place: usize| Some(u64::from_le_bytes(*values.get(place * 8..)?.first_chunk()?));
+        let value = |index: usize| Some(u64::from_le_bytes(*values.get(index * 8..)?.first_chunk()?));
         (u32::from_le_bytes(*stored_number) == number && *sum == checksum(checked)).then(|| Self {
             number,
-            values: Values::from_fn(|place| value(place).filter(|value| *value != UNKNOWN)),
+            values: Values::from_fn(|index| value(index).filter(|value| *value != UNKNOWN)),
         })
     }
 }
@@ -141,8 +141,8 @@ fn window(now: Timestamp, step: HistoryStep) -> Range<u32> {
 }
 
 fn slot(step: HistoryStep, number: u32) -> Range<usize> {
-    let place = if step == HistoryStep::Minute { number % MINUTES } else { MINUTES + number % HOURS };
-    place as usize * SLOT_BYTES..(place as usize + 1) * SLOT_BYTES
+    let index = if step == HistoryStep::Minute { number % MINUTES } else { MINUTES + number % HOURS };
+    index as usize * SLOT_BYTES..(index as usize + 1) * SLOT_BYTES
 }
 
 fn minutes_of(hour: u32) -> Range<u32> {
@@ -208,7 +208,7 @@ impl Ring {
     /// any case, since both hosts measure a part of the minute of a move.
     pub(crate) fn history(&self, Gaps([of_minutes, of_hours]): &Gaps, now: Timestamp) -> (History, bool) {
         let fills = |(first, words): &(u32, Vec<u32>), point: &Point| {
-            let bit = |place: u32| Some(words.get((place / u32::BITS) as usize)? >> (place % u32::BITS) & 1);
+            let bit = |index: u32| Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1);
             point.number.checked_sub(*first).and_then(bit) == Some(1)
         };
         let (mut minutes, mut hours) =
@@ -298,10 +298,10 @@ mod tests {
     #[test]
     fn any_damaged_byte_costs_only_its_slot() {
         let mut ring = ring_of([sample(START, 1), sample(START + 1, 2)]);
-        for place in slot(Minute, START) {
-            ring.0[place] ^= 1;
+        for index in slot(Minute, START) {
+            ring.0[index] ^= 1;
             assert_eq!(ring.points(Minute, at(START + 1)), [sample(START + 1, 2)]);
-            ring.0[place] ^= 1;
+            ring.0[index] ^= 1;
         }
         assert_eq!(all_of(&Ring::empty(), Timestamp::ZERO), History::default());
         assert_eq!(all_of(&Ring(vec![0xff; 100]), Timestamp::MAX), History::default());

@@ -294,7 +294,7 @@ fn accepted_after<D: Disk>(
 ) -> anyhow::Result<LogIndex> {
     let seals = history.seals().context("read the seals of the chapters")?;
     let over = seals.partition_point(|seal| seal.last_accepted <= time);
-    let before = over.checked_sub(1).and_then(|place| seals.get(place));
+    let before = over.checked_sub(1).and_then(|position| seals.get(position));
     let mut index = before.map_or(known, |seal| seal.last.index.max(known)).min(last);
     for entry in history.iter(index.next(), last.next()) {
         let entry = entry.context("read committed entries")?;

@@ -12,7 +12,7 @@ use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIss
 use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_text};
 use tokio::time::timeout;
 
-use super::proofs::{Places, Proofs};
+use super::proofs::{ChallengeTargets, Proofs};
 use super::{CERTIFICATE, one_line};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -33,7 +33,7 @@ struct Due {
     /// One of them that belongs to another customer.
     foreign_name: Option<String>,
     former: Option<CertificateIssued>,
-    places: Places,
+    targets: ChallengeTargets,
 }
 
 impl BackgroundTask for CertificateOrderTask {
@@ -67,13 +67,13 @@ impl CertificateOrderTask {
             names: own.names.to_vec(),
             foreign_name: own.names.iter().find(is_foreign).cloned(),
             former: own.record.issued.clone(),
-            places: Places::of(compute, own.server),
+            targets: ChallengeTargets::of(compute, own.server),
         })
     }
 
     async fn attempt(&self, due: Due) -> CertificateCommand {
         let (authority, mut proofs) =
-            (self.0.authority(&due.account.settings), Proofs::new(&self.0, &due.places));
+            (self.0.authority(&due.account.settings), Proofs::new(&self.0, &due.targets));
         let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut proofs)).await;
         let (at, hook_problem) = (self.0.host.clocks.now().wall, proofs.end());
         match result.context("the order takes too long").flatten() {
@@ -106,7 +106,7 @@ impl CertificateOrderTask {
         authority: &Authority,
         proofs: &mut Proofs<'_>,
     ) -> anyhow::Result<CertificateIssued> {
-        let (engines, Due { account: AcmeSet { settings, key }, server, names, places, .. }) = (&self.0, due);
+        let (engines, Due { account: AcmeSet { settings, key }, server, names, targets, .. }) = (&self.0, due);
         if let Some(name) = &due.foreign_name {
             bail!(foreign_name_text(name));
         }
@@ -117,7 +117,7 @@ impl CertificateOrderTask {
         let account_key = engines.secrets.open(key.clone(), ACCOUNT_KEY.to_owned()).await?;
         let (_, key) = engines
             .run_session(
-                places.first_host()?,
+                targets.first_host()?,
                 SessionRequest::Certificate(CertificateSession::Key),
                 Vec::new(),
             )

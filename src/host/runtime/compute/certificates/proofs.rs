@@ -12,13 +12,13 @@ use super::one_line;
 use crate::runtime::compute::host::EngineHost;
 
 /// Where the names of a certificate may lead.
-pub(super) struct Places {
+pub(super) struct ChallengeTargets {
     server: Option<(HostId, VpsId)>,
     /// The hosts that get the authority's requests before that server's does, or in its place.
     hosts: Vec<HostId>,
 }
 
-impl Places {
+impl ChallengeTargets {
     pub(super) fn of(compute: &Compute, server: Option<&Vps>) -> Self {
         // The provider sends a route that nothing moves to a host that the cluster does not know.
         let has_unknown_way = |vps: &Vps| {
@@ -52,14 +52,14 @@ impl Places {
 /// A proof lasts as long as its session, so a leader that dies leaves no rule and no record.
 pub(super) struct Proofs<'a> {
     engines: &'a EngineHost,
-    places: &'a Places,
+    targets: &'a ChallengeTargets,
     sessions: Vec<GuestSession>,
     hook_problem: Option<String>,
 }
 
 impl<'a> Proofs<'a> {
-    pub(super) const fn new(engines: &'a EngineHost, places: &'a Places) -> Self {
-        Self { engines, places, sessions: Vec::new(), hook_problem: None }
+    pub(super) const fn new(engines: &'a EngineHost, targets: &'a ChallengeTargets) -> Self {
+        Self { engines, targets, sessions: Vec::new(), hook_problem: None }
     }
 
     /// Returns the names that are proven in DNS.
@@ -85,7 +85,7 @@ impl<'a> Proofs<'a> {
     }
 
     async fn set_record(&mut self, request: CertificateSession) -> anyhow::Result<()> {
-        let host = self.places.first_host()?;
+        let host = self.targets.first_host()?;
         let mut session = self.engines.open_session_at(host, SessionRequest::Certificate(request)).await?;
         if let Some(Frame::Failed(problem)) = session.output.recv().await {
             bail!("on {}: {problem}", self.engines.host_name(host));
@@ -96,8 +96,8 @@ impl<'a> Proofs<'a> {
 
     /// One place is enough, since the name may lead just there.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
-        let of_server = self.places.server.map(|(host, vps)| (host, Some(vps)));
-        let listeners = self.places.hosts.iter().map(|host| (*host, None)).chain(of_server);
+        let of_server = self.targets.server.map(|(host, vps)| (host, Some(vps)));
+        let listeners = self.targets.hosts.iter().map(|host| (*host, None)).chain(of_server);
         let listen = |(host, vps)| {
             self.engines.open_session_at(
                 host,

@@ -50,7 +50,7 @@ pub(crate) struct SiteHandler {
     engines: Arc<EngineHost>,
     files: Arc<SharedFiles>,
     /// The places for the connections of each source.
-    places: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
+    permits: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
 }
 
 /// A snapshot that a source wants back, of a server with this id here.
@@ -102,12 +102,12 @@ impl PairingHandler for SiteHandler {
 /// What follows the answer on a connection. It holds the connection's place.
 enum FollowUp {
     Nothing,
-    Receive(Box<Offer>, Place),
-    Send(TransferRequest, Place),
-    Measure(Place),
+    Receive(Box<Offer>, Permit),
+    Send(TransferRequest, Permit),
+    Measure(Permit),
 }
 
-type Place = tokio::sync::OwnedSemaphorePermit;
+type Permit = tokio::sync::OwnedSemaphorePermit;
 
 /// A recovery point that the log expects.
 struct Offer {
@@ -119,7 +119,7 @@ struct Offer {
 
 impl SiteHandler {
     pub(crate) fn new(engines: Arc<EngineHost>, files: Arc<SharedFiles>) -> Self {
-        Self { engines, files, places: Mutex::default() }
+        Self { engines, files, permits: Mutex::default() }
     }
 
     fn source(&self, pairing: PairingId) -> Option<Site> {
@@ -132,10 +132,10 @@ impl SiteHandler {
         }
     }
 
-    fn take_place(&self, site: &Site) -> Result<Place, Problem> {
-        let mut places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
-        places.retain(|_, own| 1 < Arc::strong_count(own));
-        let own = places.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+    fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
+        let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
+        permits.retain(|_, own| 1 < Arc::strong_count(own));
+        let own = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
         Arc::clone(own).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
     }
 
@@ -156,7 +156,7 @@ impl SiteHandler {
     }
 
     async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<FollowUp, Problem> {
-        let place = self.take_place(site)?;
+        let permit = self.take_permit(site)?;
         let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
         let request = reading.await.map_err(|_| lost("the request took too long"))???;
         let follow_up = match request {
@@ -172,14 +172,14 @@ impl SiteHandler {
                 return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
             }
             SiteRequest::Copy { manifest, store, keep } => {
-                FollowUp::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), place)
+                FollowUp::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), permit)
             }
             SiteRequest::Return { vps, point, is_last } => FollowUp::Send(
                 self.take_snapshot(site, WantedSnapshot { vps: site.other_id(vps), point, is_last }, stream)
                     .await?,
-                place,
+                permit,
             ),
-            SiteRequest::Measure => FollowUp::Measure(place),
+            SiteRequest::Measure => FollowUp::Measure(permit),
         };
         wire::send(stream, &()).await.map(|()| follow_up)
     }
@@ -188,12 +188,12 @@ impl SiteHandler {
         let client = &self.engines.client;
         let result = match follow_up {
             FollowUp::Nothing => Ok(()),
-            FollowUp::Receive(offer, _place) => {
+            FollowUp::Receive(offer, _permit) => {
                 let keep = |arrival| self.keep_point(site, &offer, arrival);
                 streams::receive_admitted(client, stream, offer.admission.clone(), keep).await.map(drop)
             }
-            FollowUp::Send(request, _place) => streams::send(client, stream, &request, |_| {}).await.map(drop),
-            FollowUp::Measure(_place) => {
+            FollowUp::Send(request, _permit) => streams::send(client, stream, &request, |_| {}).await.map(drop),
+            FollowUp::Measure(_permit) => {
                 let refuse =
                     |_: &_| async { Err(Problem::new(ProblemCode::Invalid, "no snapshot was offered")) };
                 streams::receive(client, stream, refuse).await
@@ -332,14 +332,14 @@ impl SiteHandler {
         let kept =
             compute.points_from_site(copy.vps).find(|point| point.id == copy.point).map(|point| &point.place);
         let expected =
-            own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, place)| place);
-        let place =
+            own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, permit)| permit);
+        let permit =
             kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
             (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
         });
-        let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, place);
+        let request = transfer_of(Fence { vps: copy.vps, epoch: own.epoch }, copy.point, permit);
         let admission = Admission { request, limit, priority: Priority::Background };
         Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
     }
@@ -405,14 +405,14 @@ async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Resu
 }
 
 /// A transfer into this pool or out of it, as this host's engine service knows it.
-fn transfer_of(fence: Fence, point: RecoveryPointId, place: &PoolRef) -> TransferRequest {
+fn transfer_of(fence: Fence, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
     TransferRequest {
         job: JobId::new(point.get()),
         fence,
         point,
-        from_pool: place.pool.clone(),
-        to_host: place.host,
-        to_pool: place.pool.clone(),
+        from_pool: permit.pool.clone(),
+        to_host: permit.host,
+        to_pool: permit.pool.clone(),
         expected_base: None,
         limit_mbps: None,
         is_return: false,
