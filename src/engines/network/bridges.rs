@@ -63,18 +63,18 @@ pub enum Uplink {
 
 /// Reads the state of a network's bridge and routes on this host. It needs no privileges.
 pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<BridgeView> {
-    let site = HostNetwork::read(bridge, range, gateway)?;
+    let network = HostNetwork::read(bridge, range, gateway)?;
     Ok(BridgeView {
-        interface: site.interface(),
-        is_range_reached: site.describe_route_to_range()?.is_some(),
-        uplink: site.uplink(),
+        interface: network.interface(),
+        is_range_reached: network.describe_route_to_range()?.is_some(),
+        uplink: network.uplink(),
     })
 }
 
 /// Whether a bridge is Palisade's own, and has the address of this network's gateway.
 pub(super) fn is_own_gateway(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<bool> {
-    let site = HostNetwork::read(bridge, range, gateway)?;
-    Ok(site.link_named(bridge).is_some_and(|link| site.is_own(link) && site.has_gateway(link)))
+    let network = HostNetwork::read(bridge, range, gateway)?;
+    Ok(network.link_named(bridge).is_some_and(|link| network.is_own(link) && network.has_gateway(link)))
 }
 
 /// Whether a bridge has Palisade's alias, and no ports but its tunnel and those of servers.
@@ -106,16 +106,16 @@ fn with_bridge_names<'a>(
 fn ensure_bridge(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = held(&ONE_AT_A_TIME);
-    let site = HostNetwork::of(bridge, card)?;
-    match site.required_action(card)? {
+    let network = HostNetwork::of(bridge, card)?;
+    match network.required_action(card)? {
         BridgeAction::Nothing => Ok(()),
-        BridgeAction::Bridge => site.remove_old_gateways().and_then(|()| site.create_bridge(card)),
+        BridgeAction::Bridge => network.remove_old_gateways().and_then(|()| network.create_bridge(card)),
         BridgeAction::Repair(own) => {
             if own.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
-            if !site.has_gateway(own) {
-                site.remove_old_gateways().and_then(|()| add_gateway_address(bridge, card))?;
+            if !network.has_gateway(own) {
+                network.remove_old_gateways().and_then(|()| add_gateway_address(bridge, card))?;
             }
             if own.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
         }
@@ -148,8 +148,8 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn of(bridge: &'a str, card: &NicConfig) -> Result<Self, Problem> {
-        let site = Self::read(bridge, gateway_address(card), card.gateway).failed_to("look for the bridge")?;
-        Ok(Self { is_routed: !card.address.contains(&card.gateway), ..site })
+        let network = Self::read(bridge, gateway_address(card), card.gateway).failed_to("look for the bridge")?;
+        Ok(Self { is_routed: !card.address.contains(&card.gateway), ..network })
     }
 
     fn link_named(&self, name: &str) -> Option<&Link> {

@@ -7,7 +7,7 @@ mod faults;
 mod growth;
 mod removal;
 pub(super) mod shared;
-mod site;
+mod backing;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 
 use self::maintenance::Maintenance;
 pub use self::maintenance::MaintenanceWork;
-use self::site::Site;
-pub(crate) use self::site::folder_flaw;
+use self::backing::Backing;
+pub(crate) use self::backing::folder_flaw;
 use super::{SharedPool, VolumeStore, manifests, rbd, zfs};
 use crate::context::CallContext;
 use crate::files::{self, failed};
@@ -40,7 +40,8 @@ pub(super) const QUOTA_MARKER: &str = "quotas";
 struct Record {
     name: String,
     kind: StoreKind,
-    site: PoolSite,
+    #[serde(rename = "site")]
+    backing: PoolSite,
     /// False while the pool is being made or removed.
     is_made: bool,
     /// Whether the pool was proved empty, and is being deleted.
@@ -94,18 +95,18 @@ impl Pools {
         &self,
         name: &str,
         kind: StoreKind,
-        site: &PoolSite,
+        backing: &PoolSite,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         self.finish_removal(name)?;
         let record =
-            Record { name: name.to_owned(), kind, site: site.clone(), is_made: false, is_removed: false };
+            Record { name: name.to_owned(), kind, backing: backing.clone(), is_made: false, is_removed: false };
         let mut others = held(&self.records).clone();
         let earlier = others.iter().position(|other| other.name == name).map(|index| others.remove(index));
         let is_repeated = earlier.is_some();
         match earlier {
-            Some(earlier) if earlier.is_made && (earlier.kind, &earlier.site) == (kind, site) => {
+            Some(earlier) if earlier.is_made && (earlier.kind, &earlier.backing) == (kind, backing) => {
                 return Ok(());
             }
             Some(earlier) if earlier.is_made => {
@@ -113,23 +114,23 @@ impl Pools {
             }
             // The site was checked before the interrupted attempt, and may not be empty any more.
             Some(earlier) if earlier == record => {}
-            Some(earlier) => self.check(&record, &others).and_then(|()| self.site(&earlier).clear())?,
+            Some(earlier) => self.check(&record, &others).and_then(|()| self.backing(&earlier).clear())?,
             None => self.check(&record, &others)?,
         }
-        let site = self.site(&record);
-        if !(is_repeated && site.is_unfinished()) {
-            site.check_vacant()?;
+        let backing = self.backing(&record);
+        if !(is_repeated && backing.is_unfinished()) {
+            backing.check_vacant()?;
         }
         self.save([others.as_slice(), std::slice::from_ref(&record)].concat())?;
-        match site.prepare(context).and_then(|()| site.open()) {
+        match backing.prepare(context).and_then(|()| backing.open()) {
             Ok(store) => {
                 held(&self.opened).insert(name.to_owned(), store);
                 self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())?;
-                site.finish()
+                backing.finish()
             }
             // An existing folder or dataset may hold the pool's files by now, so the record stays.
-            Err(problem) if matches!(record.site, PoolSite::Existing(_)) => Err(problem),
-            Err(problem) => site.clear().and_then(|()| self.save(others)).and(Err(problem)),
+            Err(problem) if matches!(record.backing, PoolSite::Existing(_)) => Err(problem),
+            Err(problem) => backing.clear().and_then(|()| self.save(others)).and(Err(problem)),
         }
     }
 
@@ -172,7 +173,7 @@ impl Pools {
     /// All pools, in the order of their creation.
     pub fn survey(&self) -> Vec<Pool> {
         let describe = |record: Record| Pool {
-            location: self.site(&record).location(),
+            location: self.backing(&record).location(),
             missing_prerequisite: if record.kind == StoreKind::Rbd { missing_prerequisite(record.kind) } else { self.store(&record).err() },
             kind: record.kind,
             name: record.name,
@@ -205,8 +206,8 @@ impl Pools {
         held(&self.records).iter().filter(|record| record.is_made).cloned().collect()
     }
 
-    fn site<'a>(&self, record: &'a Record) -> Site<'a> {
-        Site { record, records: self.folder.join("pools").join(&record.name) }
+    fn backing<'a>(&self, record: &'a Record) -> Backing<'a> {
+        Backing { record, records: self.folder.join("pools").join(&record.name) }
     }
 
     fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
@@ -230,10 +231,10 @@ impl Pools {
             return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
         }
         missing_prerequisite(record.kind).map_or(Ok(()), Err)?;
-        let site = self.site(record);
-        let store = site.open().map_err(|problem| MissingPrerequisite {
+        let backing = self.backing(record);
+        let store = backing.open().map_err(|problem| MissingPrerequisite {
             what: PrerequisiteSentence::PoolClosed.with(&[&record.name, &problem]),
-            remedy: match (record.kind, &record.site) {
+            remedy: match (record.kind, &record.backing) {
                 (StoreKind::Zfs, PoolSite::Existing(dataset)) => zfs::remedy(dataset),
                 (_, PoolSite::Existing(_)) => "mount -a".to_owned(),
                 (_, PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_)) => {
@@ -247,12 +248,12 @@ impl Pools {
 
     fn check(&self, record: &Record, others: &[Record]) -> Result<(), Problem> {
         Self::check_name_and_kind(record, others)?;
-        self.site(record).check(&self.folder, &self.taken_locations(others))
+        self.backing(record).check(&self.folder, &self.taken_locations(others))
     }
 
     /// The locations of these pools and of the service.
     fn taken_locations(&self, pools: &[Record]) -> Vec<String> {
-        let locations = pools.iter().map(|other| self.site(other).location());
+        let locations = pools.iter().map(|other| self.backing(other).location());
         locations.chain([self.folder.display().to_string()]).collect()
     }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::FailureSentence;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::site::{HOME, Site, check_dataset_name, flaw_of};
+use super::backing::{HOME, Backing, check_dataset_name, flaw_of};
 use super::{LOOP_FILE, Pools, Record};
 use crate::context::CallContext;
 use crate::files;
@@ -24,7 +24,7 @@ const RIGHT_FORMS: &str = "name a pool's folder such as /srv/vps, its file such 
 /// What a path leads to.
 struct FoundPool {
     kind: StoreKind,
-    site: PoolSite,
+    backing: PoolSite,
     /// The loop file, if the pool is in one.
     file: Option<PathBuf>,
 }
@@ -34,36 +34,36 @@ impl Pools {
     pub fn adopt(&self, name: &str, path: &str, context: &CallContext) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         self.finish_removal(name)?;
-        let FoundPool { kind, site, file } = find(path)?;
-        let record = Record { name: name.to_owned(), kind, site, is_made: true, is_removed: false };
-        let location = match (&file, &record.site) {
+        let FoundPool { kind, backing, file } = find(path)?;
+        let record = Record { name: name.to_owned(), kind, backing, is_made: true, is_removed: false };
+        let location = match (&file, &record.backing) {
             (Some(file), _) => file.display().to_string(),
-            (None, _) => self.site(&record).location(),
+            (None, _) => self.backing(&record).location(),
         };
         let mut all = held(&self.records).clone();
-        match all.iter().find(|other| other.name == name || self.site(other).location() == location) {
+        match all.iter().find(|other| other.name == name || self.backing(other).location() == location) {
             Some(own) if own.name != name => {
                 return Err(invalid(format!("that is this host's pool {} already", own.name)));
             }
-            Some(own) if own.is_made && self.site(own).location() == location => return Ok(()),
+            Some(own) if own.is_made && self.backing(own).location() == location => return Ok(()),
             Some(_) => {
                 let taken = FailureSentence::PoolExists.with(&[&name]);
                 return Err(invalid(format!("{taken}; give another name with `--name`")));
             }
             None => Self::check_name_and_kind(&record, &all)?,
         }
-        let site = self.site(&record);
-        self.check_location(&site, &location, &all)?;
-        files::make_folder(&site.records)?;
-        let opened = site.connect(file.as_deref(), context).and_then(|()| site.open());
-        let store = opened.inspect_err(|_| site.disconnect())?;
+        let backing = self.backing(&record);
+        self.check_location(&backing, &location, &all)?;
+        files::make_folder(&backing.records)?;
+        let opened = backing.connect(file.as_deref(), context).and_then(|()| backing.open());
+        let store = opened.inspect_err(|_| backing.disconnect())?;
         all.push(record.clone());
         self.save(all)?;
         held(&self.opened).insert(name.to_owned(), store);
         Ok(())
     }
 
-    fn check_location(&self, site: &Site<'_>, location: &str, others: &[Record]) -> Result<(), Problem> {
+    fn check_location(&self, backing: &Backing<'_>, location: &str, others: &[Record]) -> Result<(), Problem> {
         let mut taken = self.taken_locations(others);
         // After the loss of pools.json, a pool is still in the folder that has its name.
         match Path::new(location)
@@ -71,13 +71,13 @@ impl Pools {
             .ok()
             .and_then(|rest| rest.iter().next())
         {
-            Some(own) if own == site.record.name.as_str() => drop(taken.pop()),
+            Some(own) if own == backing.record.name.as_str() => drop(taken.pop()),
             Some(own) => {
                 return Err(invalid(FailureSentence::PoolKeepsName.with(&[&own.display()])));
             }
             // The links of an interrupted attempt lead to the same file.
-            None if site.location() == location && matches!(site.record.site, PoolSite::Loop(_)) => {}
-            None => site.check_vacant()?,
+            None if backing.location() == location && matches!(backing.record.backing, PoolSite::Loop(_)) => {}
+            None => backing.check_vacant()?,
         }
         let flaw = location.starts_with('/').then(|| flaw_of(location, &taken)).flatten();
         flaw.map_or(Ok(()), |why| {
@@ -86,7 +86,7 @@ impl Pools {
     }
 }
 
-impl Site<'_> {
+impl Backing<'_> {
     /// Links and mounts the pool's loop files, and points its datasets to this service.
     fn connect(&self, file: Option<&Path>, context: &CallContext) -> Result<(), Problem> {
         if let Some(file) = file {
@@ -169,7 +169,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
             if zfs::exists(&format!("{text}/{HOME}"))? { text } else { above.ok_or_else(no_pool)? };
         return Ok(FoundPool {
             kind: StoreKind::Zfs,
-            site: PoolSite::Existing(dataset.to_owned()),
+            backing: PoolSite::Existing(dataset.to_owned()),
             file: None,
         });
     }
@@ -187,7 +187,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
     let folder = [Some(text), above].into_iter().flatten().find(|top| is_home(&Path::new(top).join(HOME)));
     let folder = folder.ok_or_else(no_pool)?;
     let kind = kind_of_folder(&Path::new(folder).join(HOME))?;
-    Ok(FoundPool { kind, site: PoolSite::Existing(folder.to_owned()), file: None })
+    Ok(FoundPool { kind, backing: PoolSite::Existing(folder.to_owned()), file: None })
 }
 
 fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
@@ -206,7 +206,7 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     }
     Ok(FoundPool {
         kind: known.map_or(StoreKind::Zfs, |(kind, ..)| kind),
-        site: PoolSite::Loop(bytes),
+        backing: PoolSite::Loop(bytes),
         file: Some(file),
     })
 }

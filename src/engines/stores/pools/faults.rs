@@ -24,9 +24,9 @@ impl Pools {
     pub(crate) fn fault(&self, name: &str) -> Result<Option<PoolFault>, Problem> {
         let record = self.finished_records().into_iter().find(|record| record.name == name);
         let record = record.ok_or_else(|| missing("the pool has been removed"))?;
-        let site = self.site(&record);
-        let is_file_lost = matches!(record.site, PoolSite::Loop(_))
-            && fs::metadata(site.records.join(LOOP_FILE))
+        let backing = self.backing(&record);
+        let is_file_lost = matches!(record.backing, PoolSite::Loop(_))
+            && fs::metadata(backing.records.join(LOOP_FILE))
                 .is_err_and(|error| error.kind() == ErrorKind::NotFound);
         // This mounts or imports a pool that is back. One that is read-only may not open.
         let unopened = self.store(&record).err().map(|_| PoolFault::Gone);
@@ -36,9 +36,9 @@ impl Pools {
             }
             _ if is_file_lost => Some(PoolFault::Gone),
             StoreKind::Zfs => {
-                zfs::fault(&site.dataset()).or_else(|problem| unopened.map(Some).ok_or(problem))?
+                zfs::fault(&backing.dataset()).or_else(|problem| unopened.map(Some).ok_or(problem))?
             }
-            StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&site.home(), record.kind),
+            StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&backing.home(), record.kind),
         };
         // A pool that is being removed has no fault.
         Ok(fault.or(unopened).filter(|_| self.finished_records().contains(&record)))

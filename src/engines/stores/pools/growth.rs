@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::format_bytes;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::site::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Site};
+use super::backing::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Backing};
 use super::{LOOP_FILE, Pools};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing};
@@ -25,13 +25,13 @@ impl Pools {
         let mut records = held(&self.records).clone();
         let record = records.iter_mut().find(|record| record.is_made && record.name == name);
         let record = record.ok_or_else(|| missing(format!("the pool {name} has just been removed")))?;
-        let site = self.site(record);
-        match (&record.site, record.kind) {
+        let backing = self.backing(record);
+        match (&record.backing, record.kind) {
             (PoolSite::Loop(_), _) if MAX_LOOP_BYTES < bytes => {
                 Err(invalid(format!("a pool cannot have {bytes} bytes; give at most 64T")))
             }
-            (PoolSite::Loop(_), StoreKind::Btrfs) => site.grow_btrfs(bytes, context),
-            (PoolSite::Loop(_), StoreKind::Zfs) => site.grow_zpool(bytes, context),
+            (PoolSite::Loop(_), StoreKind::Btrfs) => backing.grow_btrfs(bytes, context),
+            (PoolSite::Loop(_), StoreKind::Zfs) => backing.grow_zpool(bytes, context),
             (PoolSite::Loop(_), StoreKind::Qcow2) => Err(invalid(format!(
                 "the pool {name} of virtual machines cannot grow; make a larger one with `palisade storage \
                  init`, and move the machines there"
@@ -46,16 +46,16 @@ impl Pools {
                 };
                 Err(invalid(format!(
                     "the pool {name} is not in a file, and grows with the file system of {}; use {way}",
-                    site.location()
+                    backing.location()
                 )))
             }
         }?;
-        record.site = PoolSite::Loop(bytes);
+        record.backing = PoolSite::Loop(bytes);
         self.save(records)
     }
 }
 
-impl Site<'_> {
+impl Backing<'_> {
     fn grow_btrfs(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
         let file = self.records.join(LOOP_FILE);
         refuse_shrinking(length_of(&file)?, bytes)?;

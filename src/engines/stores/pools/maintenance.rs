@@ -113,15 +113,15 @@ impl Pools {
     /// `None`: the pool is neither on btrfs nor on ZFS.
     fn with_disks(&self, name: &str) -> Result<Option<PoolWithDisks>, Problem> {
         let record = self.record_of(name)?;
-        let (site, is_in_file) = (self.site(&record), matches!(record.site, PoolSite::Loop(_)));
+        let (backing, is_in_file) = (self.backing(&record), matches!(record.backing, PoolSite::Loop(_)));
         let (disks, is_of_setup): (Box<dyn Disks>, bool) = match record.kind {
             StoreKind::Zfs => {
                 let room = self.get(name)?.capacity()?;
                 let used_bytes = room.total_bytes.saturating_sub(room.free_bytes);
-                (Box::new(ZfsDisks::of(&site.dataset(), used_bytes)), false)
+                (Box::new(ZfsDisks::of(&backing.dataset(), used_bytes)), false)
             }
-            StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&site.home()) => {
-                let disks = BtrfsDisks::of(site.home())?;
+            StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&backing.home()) => {
+                let disks = BtrfsDisks::of(backing.home())?;
                 let is_of_setup = disks.is_of_setup;
                 (Box::new(disks), is_of_setup)
             }
@@ -141,7 +141,7 @@ impl Pools {
 
     /// Changes what is remembered of a pool, and returns it. A full disk keeps no repair from going on.
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
-        let (location, known) = (self.site(record).location(), self.finished_records());
+        let (location, known) = (self.backing(record).location(), self.finished_records());
         let mut all = held(&self.maintenance.histories);
         let before = all.get(&record.name).filter(|own| own.location == location).cloned();
         let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
@@ -178,14 +178,14 @@ impl Pools {
     pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<MaintenanceWork>)> {
         let Some(pool) = self.with_disks(name).ok()? else {
             let has_none =
-                matches!(self.record_of(name).ok()?.site, PoolSite::Loop(_)) || self.is_shared(name);
+                matches!(self.record_of(name).ok()?.backing, PoolSite::Loop(_)) || self.is_shared(name);
             return has_none.then(Default::default);
         };
         let (condition, history) = self.read_condition(&pool).ok()?;
         let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
         let maintenance_work = history.maintenance_work(&condition, SystemTime::now()).filter(|_| pool.is_ours && !is_paused);
         // A file is no disk that could be replaced.
-        let worst = condition.worst().filter(|_| !matches!(pool.record.site, PoolSite::Loop(_)));
+        let worst = condition.worst().filter(|_| !matches!(pool.record.backing, PoolSite::Loop(_)));
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
@@ -306,7 +306,7 @@ impl Pools {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let pool = self.requested_pool(name)?;
-        if let PoolSite::Loop(_) = pool.record.site {
+        if let PoolSite::Loop(_) = pool.record.backing {
             return Err(invalid(format!("the pool {name} is in a file, and has no disk of its own")));
         }
         self.end_maintenance();
@@ -343,7 +343,7 @@ impl Pools {
     /// Mounts the mirror below a pool that is not there, if it lacks one disk.
     pub(crate) fn mount_degraded(&self, name: &str) {
         let Ok(record) = self.record_of(name) else { return };
-        let location = self.site(&record).location();
+        let location = self.backing(&record).location();
         let known = held(&self.maintenance.histories).get(name).filter(|own| own.location == location).cloned();
         match known.and_then(|own| own.mirror).map(|mirror| mirror.mount_degraded()) {
             Some(Ok(true)) => tracing::warn!(pool = name, "has mounted a mirror without one of its disks"),

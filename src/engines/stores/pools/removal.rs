@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::site::{HOME, Site};
+use super::backing::{HOME, Backing};
 use super::{Pools, QUOTA_MARKER};
 use crate::context::CallContext;
 use crate::files;
@@ -33,14 +33,14 @@ impl Pools {
             let _changing = held(&self.changing);
             return self.finish_removal(name);
         };
-        let site = self.site(&record);
-        site.check_empty(self.get(name)?.as_ref())?;
+        let backing = self.backing(&record);
+        backing.check_empty(self.get(name)?.as_ref())?;
         let _changing = held(&self.changing);
         let in_use = || failed(format!("the pool {name} is in use; try again when its tasks have ended"));
         // Further calls wait for `changing` from here on.
         let listed = held(&self.opened).remove(name).ok_or_else(in_use)?;
         let unused = match wait_for(IDLE_TIMEOUT, || Arc::strong_count(&listed) == 1) {
-            true => site.check_empty(listed.as_ref()),
+            true => backing.check_empty(listed.as_ref()),
             false => Err(in_use()),
         };
         if unused.is_err() {
@@ -50,7 +50,7 @@ impl Pools {
         // After a failure here, the next call opens the pool again, which makes its folders.
         manifests::clear(&listed.home())?;
         listed.clear()?;
-        site.unmount()?;
+        backing.unmount()?;
         let mut records = held(&self.records).clone();
         for record in records.iter_mut().filter(|record| record.name == name) {
             (record.is_made, record.is_removed) = (false, true);
@@ -74,15 +74,15 @@ impl Pools {
         let mut records = held(&self.records).clone();
         let marked = records.iter().position(|record| record.is_removed && record.name == name);
         let Some(record) = marked.map(|index| records.remove(index)) else { return Ok(()) };
-        self.site(&record).delete()?;
+        self.backing(&record).delete()?;
         self.save(records)
     }
 }
 
-impl Site<'_> {
+impl Backing<'_> {
     fn check_empty(&self, store: &dyn VolumeStore) -> Result<(), Problem> {
         // The rest of a loop file's file system is deleted with the pool, so it must be empty too.
-        let beside = match (&self.record.site, self.record.kind) {
+        let beside = match (&self.record.backing, self.record.kind) {
             (PoolSite::Loop(_), StoreKind::Zfs) => {
                 let mut names = zfs::names_below(&self.zpool())?.into_iter();
                 let is_own =
@@ -121,7 +121,7 @@ impl Site<'_> {
         } else if zfs::exists(&self.dataset())? {
             zfs::destroy("zfs", &self.dataset())?;
         }
-        if let PoolSite::Loop(_) = self.record.site {
+        if let PoolSite::Loop(_) = self.record.backing {
             self.files().try_for_each(|file| files::remove(&file))?;
         }
         for name in ["dropped", "dropped.new", QUOTA_MARKER] {

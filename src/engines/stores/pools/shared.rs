@@ -31,24 +31,24 @@ impl Pools {
         let record = Record {
             name: name.to_owned(),
             kind: StoreKind::Rbd,
-            site: PoolSite::Default,
+            backing: PoolSite::Default,
             is_made: true,
             is_removed: false,
         };
         Self::check_name_and_kind(&record, &others)?;
-        let site = self.site(&record);
-        if !SharedPool::is_in(&site.records) {
-            site.check_vacant()?;
+        let backing = self.backing(&record);
+        if !SharedPool::is_in(&backing.records) {
+            backing.check_vacant()?;
         }
-        let admit = |location: &str| match others.iter().find(|other| self.site(other).location() == location)
+        let admit = |location: &str| match others.iter().find(|other| self.backing(other).location() == location)
         {
             Some(other) => {
                 Err(invalid(format!("this host has that pool of Ceph already, as {}", other.name)))
             }
             None => Ok(()),
         };
-        let site = PoolSite::Existing(SharedPool::make(&site.records, (access, key), admit)?);
-        self.save([others, vec![Record { site, ..record }]].concat())
+        let backing = PoolSite::Existing(SharedPool::make(&backing.records, (access, key), admit)?);
+        self.save([others, vec![Record { backing, ..record }]].concat())
     }
 
     pub(crate) fn is_shared(&self, name: &str) -> bool {

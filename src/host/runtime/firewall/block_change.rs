@@ -12,7 +12,7 @@ use sensors::{BlockChange, Reach};
 /// What has no end in the kernel is checked for so long. Each convergence tells of it again.
 const UNTIL_TOLD_AGAIN: Duration = Duration::from_secs(600);
 /// The only length of a blocked IPv6 network that sensors check.
-const SITE: u8 = 64;
+const CHECKED_PREFIX_LENGTH: u8 = 64;
 
 /// What these changes mean for the sensors.
 pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
@@ -41,10 +41,10 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
                 news.extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied)))
             }
             Change::BlockNet(network) => {
-                news.extend(site(&network).map(|source| began(source, Reach::Network)))
+                news.extend(checked_prefix(&network).map(|source| began(source, Reach::Network)))
             }
             Change::UnblockNet(network) => {
-                news.extend(site(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
+                news.extend(checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
             }
             Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {}
             Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => {}
@@ -66,7 +66,7 @@ pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
         desired.narrow.iter().map(|((source, port), until)| timed(*source, Reach::Port(*port), until)),
     );
     blocks.extend(desired.soft_blocked.iter().map(|(source, until)| timed(*source, Reach::Sip, until)));
-    blocks.extend(desired.blocked_nets.iter().filter_map(site).map(|source| began(source, Reach::Network)));
+    blocks.extend(desired.blocked_nets.iter().filter_map(checked_prefix).map(|source| began(source, Reach::Network)));
     let denied = desired.denied.iter().filter_map(single).filter(|source| !desired.spared.contains(source));
     blocks.extend(denied.map(|source| began(source, Reach::Denied)).take(BlockChange::MOST));
     blocks.truncate(BlockChange::MOST);
@@ -89,8 +89,8 @@ fn single(network: &IpNet) -> Option<IpAddr> {
 }
 
 /// The first address of a blocked network that is a /64.
-fn site(network: &IpNet) -> Option<IpAddr> {
-    (network.prefix_len() == SITE).then(|| network.network())
+fn checked_prefix(network: &IpNet) -> Option<IpAddr> {
+    (network.prefix_len() == CHECKED_PREFIX_LENGTH).then(|| network.network())
 }
 
 const fn began(source: IpAddr, reach: Reach) -> BlockChange {

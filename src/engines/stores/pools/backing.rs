@@ -36,15 +36,15 @@ fn invalid(detail: impl std::fmt::Display) -> Problem {
 }
 
 /// A pool's record, and the pool's own folder inside the service's folder.
-pub(super) struct Site<'a> {
+pub(super) struct Backing<'a> {
     pub(super) record: &'a Record,
     pub(super) records: PathBuf,
 }
 
-impl Site<'_> {
+impl Backing<'_> {
     /// The pool's folder, file or dataset, as it is shown to users.
     pub(super) fn location(&self) -> String {
-        match &self.record.site {
+        match &self.record.backing {
             PoolSite::Default | PoolSite::Ceph(_) => self.home().display().to_string(),
             PoolSite::Loop(_) => {
                 // The file of an adopted pool stays where it is, behind a link.
@@ -58,7 +58,7 @@ impl Site<'_> {
     /// Refuses an unsuitable site. `taken` has the locations of the service and of its other pools.
     pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
         let kind = self.record.kind;
-        let folder = match (&self.record.site, kind) {
+        let folder = match (&self.record.backing, kind) {
             (PoolSite::Ceph(_), _) | (_, StoreKind::Rbd) => {
                 return Err(invalid("a shared pool needs the key of Ceph"));
             }
@@ -116,14 +116,14 @@ impl Site<'_> {
 
     /// Creates the pool's folder or dataset, and for a loop file also its file system.
     pub(super) fn prepare(&self, context: &CallContext) -> Result<(), Problem> {
-        if let PoolSite::Loop(_) = self.record.site {
+        if let PoolSite::Loop(_) = self.record.backing {
             self.clear()?;
         }
         files::make_folder(&self.records)?;
         let mark = self.records.join(UNFINISHED_MARKER);
         let marked = File::create(&mark).and_then(|_| File::open(&self.records)?.sync_all());
         marked.map_err(failed(format_args!("make {}", mark.display())))?;
-        if let PoolSite::Loop(bytes) = self.record.site {
+        if let PoolSite::Loop(bytes) = self.record.backing {
             let image = self.records.join(LOOP_FILE);
             let made = File::create_new(&image).and_then(|file| file.set_len(bytes));
             made.map_err(failed(format_args!("make {}", image.display())))?;
@@ -162,12 +162,12 @@ impl Site<'_> {
 
     /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
     pub(super) fn has_zpool(&self) -> Result<bool, Problem> {
-        let is_zpool = matches!((self.record.kind, &self.record.site), (StoreKind::Zfs, PoolSite::Loop(_)));
+        let is_zpool = matches!((self.record.kind, &self.record.backing), (StoreKind::Zfs, PoolSite::Loop(_)));
         Ok(is_zpool && zfs::exists(&self.zpool())?)
     }
 
     pub(super) fn open(&self) -> Result<Arc<dyn VolumeStore>, Problem> {
-        if let PoolSite::Loop(_) = self.record.site {
+        if let PoolSite::Loop(_) = self.record.backing {
             self.attach()?;
         }
         let home = self.home();
@@ -229,7 +229,7 @@ impl Site<'_> {
     }
 
     pub(super) fn home(&self) -> PathBuf {
-        match &self.record.site {
+        match &self.record.backing {
             PoolSite::Default | PoolSite::Ceph(_) => self.records.join(HOME),
             PoolSite::Loop(_) => self.records.join("mount").join(HOME),
             PoolSite::Existing(folder) => Path::new(folder).join(HOME),
@@ -242,7 +242,7 @@ impl Site<'_> {
     }
 
     pub(super) fn dataset(&self) -> String {
-        match &self.record.site {
+        match &self.record.backing {
             PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
             PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_) => format!("{}/{HOME}", self.zpool()),
         }
