@@ -61,19 +61,19 @@ impl Client {
 
     /// Sends a request and waits for its result, without a time limit. Dropping the future cancels
     /// it.
-    pub async fn order(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
-        self.order_with_progress(order, |_| {}).await
+    pub async fn execute(&self, engine_request: EngineRequest) -> Result<EngineResponse, Problem> {
+        self.execute_with_progress(engine_request, |_| {}).await
     }
 
     /// Like [`Self::order`], but passes the request's progress to `report`.
-    pub async fn order_with_progress(
+    pub async fn execute_with_progress(
         &self,
-        order: EngineRequest,
+        engine_request: EngineRequest,
         report: impl FnMut(Progress),
     ) -> Result<EngineResponse, Problem> {
         let request = match self.priority {
-            Priority::Usual => Request::Order(order),
-            Priority::Background => Request::BackgroundOrder(order),
+            Priority::Usual => Request::Execute(engine_request),
+            Priority::Background => Request::BackgroundExecute(engine_request),
         };
         self.send_request(request, report).await.map_err(advise_restart)
     }

@@ -63,7 +63,7 @@ use crate::network::{self, dhcp, ports};
 use crate::problem::{IoContext, failed, invalid, missing};
 use crate::process::{Process, TICK_MILLIS, wait_for};
 use crate::program::{self, first_missing_program};
-use crate::stores::{CephDisk, DISK, DiskOrder, VolumeStore};
+use crate::stores::{CephDisk, DISK, DiskCopyRequest, VolumeStore};
 use crate::volume::{INITRD, KERNEL};
 use crate::{background, pressure};
 
@@ -131,7 +131,7 @@ impl VpsEngine for Qemu {
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(server_dir).inspect(|machine| machine.recover());
         identity::note(server_dir, &volume)?;
-        let mut copy_disk = |order: &DiskOrder<'_>| copy::disk(server_dir, &volume.join(DISK), order, context);
+        let mut copy_disk = |request: &DiskCopyRequest<'_>| copy::disk(server_dir, &volume.join(DISK), request, context);
         store.snapshot(server_dir.vps, point, Some(&mut copy_disk), context)
     }
 
@@ -269,11 +269,11 @@ fn add_devices(
         "-serial",
         "chardev:console",
     ]);
-    let order = if iso::is_inserted(definition) { ",bootindex=1" } else { "" };
+    let request = if iso::is_inserted(definition) { ",bootindex=1" } else { "" };
     command.args(disk_arguments(&volume.join(DISK))?);
     command.args([
         "-device",
-        &format!("virtio-blk-pci,drive={}{order}", copy::DISK_NODE),
+        &format!("virtio-blk-pci,drive={}{request}", copy::DISK_NODE),
         "-device",
         "virtio-rng-pci",
     ]);

@@ -71,7 +71,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
 fn service_pid(directory: &Path) -> io::Result<u32> {
     let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-    writeln!(stream, "{}", serde_json::to_string(&Request::Order(EngineRequest::Observe))?)?;
+    writeln!(stream, "{}", serde_json::to_string(&Request::Execute(EngineRequest::Observe))?)?;
     if BufReader::new(&stream).fill_buf()?.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

@@ -63,10 +63,10 @@ pub(crate) const ISO: &str = "installer.iso";
 pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 
 /// A callback that copies a machine's disk as it is at one instant.
-pub type CopyDisk<'a> = &'a mut dyn FnMut(&DiskOrder<'_>) -> Result<Copied, Problem>;
+pub type CopyDisk<'a> = &'a mut dyn FnMut(&DiskCopyRequest<'_>) -> Result<Copied, Problem>;
 
 /// What a [`CopyDisk`] is asked for.
-pub struct DiskOrder<'a> {
+pub struct DiskCopyRequest<'a> {
     /// The sparse raw file that it makes, with the length of the disk.
     pub target: &'a Path,
     /// The guid of the new snapshot.

@@ -49,14 +49,16 @@ impl AsRef<Path> for ShortPath {
 /// The first line that a client sends on a connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    Order(EngineRequest),
+    #[serde(rename = "Order")]
+    Execute(EngineRequest),
     /// Starts a transfer. After a successful reply, the connection carries the frames of
     /// [`crate::streams`].
     Stream(Side, TransferRequest),
     /// After a result without a problem, the connection carries the frames of a session.
     Session(SessionRequest),
     /// The same as `Order` and `Stream`, for work that comes after the servers.
-    BackgroundOrder(EngineRequest),
+    #[serde(rename = "BackgroundOrder")]
+    BackgroundExecute(EngineRequest),
     BackgroundStream(Side, TransferRequest),
 }
 

@@ -248,7 +248,7 @@ impl Host {
             self.transport.shutdown().await;
             tokio::task::spawn_blocking(|| self.driver.join()).await
         });
-        self.orders.stop();
+        self.firewall_handle.stop();
         let _ = self.firewall.join(); // It logs its errors itself.
         tokio.shutdown_timeout(DRAIN);
         match ended {

@@ -50,7 +50,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(anyhow::Error::from)?;
     let ask = |is_trial| {
         let request = EngineRequest::Alone(AloneRequest::Run { with_copies: *all, is_trial });
-        match runtime.block_on(client.order(request)) {
+        match runtime.block_on(client.execute(request)) {
             Ok(EngineResponse::Alone(mut results)) => {
                 results.sort_by(|one, other| one.name.cmp(&other.name));
                 Ok(results)

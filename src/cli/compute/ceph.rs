@@ -74,7 +74,7 @@ pub fn findings(config: &Config) -> Vec<Finding> {
             detail: plain(&format!("{pool}: {text}")),
         };
         let request = EngineRequest::Shared(SharedRequest::Examine(pool.clone()));
-        match block_on(async { anyhow::Ok(client.order(request).await) }) {
+        match block_on(async { anyhow::Ok(client.execute(request).await) }) {
             Ok(Ok(EngineResponse::Advice(all))) if all.is_empty() => {
                 vec![finding(
                     Health::Good,

@@ -291,7 +291,7 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
 }
 
 pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
-    let answer = block_on(async { client.order(EngineRequest::Capabilities).await.map_err(anyhow::Error::from) });
+    let answer = block_on(async { client.execute(EngineRequest::Capabilities).await.map_err(anyhow::Error::from) });
     if let Ok(EngineResponse::Capabilities(capabilities)) = answer { Some(capabilities) } else { None }
 }
 

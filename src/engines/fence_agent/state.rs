@@ -169,7 +169,7 @@ impl State {
         if self.next_tick <= now {
             self.next_tick = self.agent.tick(&self.held, now, &mut acts);
         }
-        acts.into_iter().for_each(|act| self.carry_out(act, now));
+        acts.into_iter().for_each(|act| self.execute(act, now));
         self.next_tick
     }
 
@@ -201,7 +201,7 @@ impl State {
         }
     }
 
-    fn carry_out(&mut self, act: AgentAction, now: Duration) {
+    fn execute(&mut self, act: AgentAction, now: Duration) {
         match act {
             AgentAction::Send(name, frame) => {
                 if let Some(port) = self.ports.values_mut().find(|port| port.network.name == name) {

@@ -69,7 +69,7 @@ impl Agent {
     }
 
     /// Like [`Self::ask`], where a refusal is a problem.
-    pub(crate) fn order(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
+    pub(crate) fn execute(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
         self.ask(command, arguments)?.map_err(|why| refusal(&why))
     }
 }

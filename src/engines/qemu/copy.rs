@@ -21,7 +21,7 @@ use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::problem::{IoContext, failed};
 use crate::process::wait_for;
-use crate::stores::{CephDisk, Copied, DiskOrder, Extent, Guid, bitmap_name, extents};
+use crate::stores::{CephDisk, Copied, DiskCopyRequest, Extent, Guid, bitmap_name, extents};
 use crate::{program, records};
 
 pub(super) const DISK_NODE: &str = "disk";
@@ -37,12 +37,12 @@ const LOST_BITMAP: &str = "the whole disk was read, since it has no dirty bitmap
 pub(super) fn disk(
     server_dir: &ServerDir,
     disk: &Path,
-    order: &DiskOrder<'_>,
+    request: &DiskCopyRequest<'_>,
     context: &CallContext,
 ) -> Result<Copied, Problem> {
     for _ in 0..MAX_ATTEMPTS {
         let machine = reader::find_or_start(server_dir, disk)?;
-        let copied = copy(&machine, disk, order, context);
+        let copied = copy(&machine, disk, request, context);
         // QEMU closes its socket a moment before it ends.
         let is_interrupted = copied.is_err()
             && context.check().is_ok()
@@ -58,16 +58,16 @@ pub(super) fn disk(
 fn copy(
     machine: &Machine,
     disk: &Path,
-    order: &DiskOrder<'_>,
+    request: &DiskCopyRequest<'_>,
     context: &CallContext,
 ) -> Result<Copied, Problem> {
     let connect = || Qmp::connect(&machine.server_dir.folder, jobs::TIMEOUT);
     // A killed service may have left a job.
     jobs::end(&connect, JOB)?;
-    let base = bitmaps::choose(&mut connect()?, order.earlier)?;
-    (order.admit)(base.map(|(_, bytes)| bytes))?;
-    let (folder, length) = (order.target.parent().unwrap_or(order.target), image::disk_bytes(disk)?);
-    let name = order.target.file_name().unwrap_or_default().display();
+    let base = bitmaps::choose(&mut connect()?, request.earlier)?;
+    (request.admit)(base.map(|(_, bytes)| bytes))?;
+    let (folder, length) = (request.target.parent().unwrap_or(request.target), image::disk_bytes(disk)?);
+    let name = request.target.file_name().unwrap_or_default().display();
     let mut create = program::command("qemu-img");
     create.current_dir(folder).args([
         "create",
@@ -80,12 +80,12 @@ fn copy(
     ]);
     program::run(create.arg(length.to_string()), context)?;
     let open = |path: &Path| File::options().read(true).write(true).open(path).failed_to("open the copy");
-    let (index, data) = (open(&folder.join(INDEX))?, open(order.target)?);
+    let (index, data) = (open(&folder.join(INDEX))?, open(request.target)?);
     let run = || {
         add_target(&mut connect()?, &index, &data)?;
         let is_stored =
             image::stores_bitmaps(disk)? && CephDisk::of(disk.parent().unwrap_or(disk))?.is_none();
-        let actions = actions(order.guid, base.map(|(guid, _)| guid), is_stored);
+        let actions = actions(request.guid, base.map(|(guid, _)| guid), is_stored);
         agent::while_frozen(machine, || {
             connect()?.ask("transaction", json!({"actions": actions})).map(drop)
         })?;
@@ -95,7 +95,7 @@ fn copy(
     data.set_len(length).and_then(|()| data.sync_all()).failed_to("write the copy")?;
     let copied = match base {
         Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
-        None if order.earlier.is_empty() => Copied::Whole(None),
+        None if request.earlier.is_empty() => Copied::Whole(None),
         None => {
             tracing::info!(vps = %machine.server_dir.vps, "{LOST_BITMAP}");
             Copied::Whole(Some(LOST_BITMAP.to_owned()))

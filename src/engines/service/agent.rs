@@ -104,7 +104,7 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
     loop {
         if session.wait_for_cut(POLL_INTERVAL) {
             let kill = json!({"path": "sh", "arg": ["-c", format!("kill {process}")]});
-            return agent.order("guest-exec", kill).and(Err(failed("the session was cut")));
+            return agent.execute("guest-exec", kill).and(Err(failed("the session was cut")));
         }
         // The agent refuses this command while a snapshot has frozen the file systems.
         let told = match agent.ask("guest-exec-status", json!({"pid": process}))? {
@@ -121,5 +121,5 @@ pub(super) fn set_password(server_dir: &ServerDir, word: &Password) -> Result<()
     password::check(word)?;
     let arguments =
         json!({"username": "root", "password": BASE64.encode(word.0.as_bytes()), "crypted": false});
-    Agent::find(server_dir)?.order("guest-set-user-password", arguments).map(drop)
+    Agent::find(server_dir)?.execute("guest-set-user-password", arguments).map(drop)
 }

@@ -38,9 +38,9 @@ pub(super) fn reject_as_overloaded(stream: &UnixStream) {
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match read_request(&mut reader) {
-        Ok(Request::Order(order)) => execute_request(service, (order, Priority::Usual), reader.get_ref()),
-        Ok(Request::BackgroundOrder(order)) => {
-            execute_request(service, (order, Priority::Background), reader.get_ref())
+        Ok(Request::Execute(engine_request)) => execute_request(service, (engine_request, Priority::Usual), reader.get_ref()),
+        Ok(Request::BackgroundExecute(engine_request)) => {
+            execute_request(service, (engine_request, Priority::Background), reader.get_ref())
         }
         Ok(Request::Stream(side, transfer)) => {
             return serve_stream(service, reader, (side, &transfer), Priority::Usual);
@@ -81,7 +81,7 @@ fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
 /// Runs the request on a thread of its own, and cancels it if the client hangs up.
 fn execute_request(
     service: &Arc<Service>,
-    (order, priority): (EngineRequest, Priority),
+    (engine_request, priority): (EngineRequest, Priority),
     stream: &UnixStream,
 ) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));
@@ -89,7 +89,7 @@ fn execute_request(
     let context = &CallContext::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let work = move || background::run(priority, || service.execute_request(order, context));
+        let work = move || background::run(priority, || service.execute_request(engine_request, context));
         let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(work()));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {

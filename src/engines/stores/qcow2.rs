@@ -22,7 +22,7 @@ use self::layers::Disk;
 use super::inbox::Key;
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskOrder, Guid, ISO, Inbox, Incoming, RAW_DISK,
+    Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskCopyRequest, Guid, ISO, Inbox, Incoming, RAW_DISK,
     ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
 use crate::context::CallContext;
@@ -99,7 +99,7 @@ impl Qcow2 {
         loop {
             let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
             let (since, changes) =
-                match copy(&DiskOrder { target: &target, guid, earlier: &guids, admit: &admit })? {
+                match copy(&DiskCopyRequest { target: &target, guid, earlier: &guids, admit: &admit })? {
                     Copied::Changes(since, changes) => (since, changes),
                     Copied::Whole(reason) => {
                         reason.map_or(Ok(()), |text| {

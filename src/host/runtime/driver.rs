@@ -19,7 +19,7 @@ use super::inbox::{Commands, Message, Receiver};
 use super::state::SharedState;
 use super::storage::chapters::{self, ChapterJob};
 use super::storage::checkpoints;
-use super::storage::spool::SpoolOrders;
+use super::storage::spool::SpoolHandle;
 
 /// Inputs in one turn at most, so that outputs are not delayed.
 const MAX_INPUTS_PER_ITERATION: usize = 4_096;
@@ -32,7 +32,7 @@ const CATCH_UP_TICKS: u32 = 2;
 /// Where the node's outputs go.
 pub(crate) struct OutputSinks {
     pub(crate) writer: Writer,
-    pub(crate) spool: SpoolOrders,
+    pub(crate) spool: SpoolHandle,
     pub(crate) peers: PeerSender,
     pub(crate) actuator: FirewallHandle,
     pub(crate) chapters: chapters::ChapterHandle,
@@ -100,9 +100,9 @@ impl Driver {
             );
             self.add_ticks(now, &mut inputs);
             self.node.begin_iteration(inputs, now, &mut outputs);
-            outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
+            outputs.drain(..).try_for_each(|output| self.execute(output, now))?;
             self.node.end_iteration(now, &mut outputs);
-            outputs.drain(..).try_for_each(|output| self.carry_out(output, now))?;
+            outputs.drain(..).try_for_each(|output| self.execute(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
             if let Some(job) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
                 self.sinks.writer.submit(job);
@@ -169,7 +169,7 @@ impl Driver {
         }
     }
 
-    fn carry_out(&mut self, output: Output, now: Now) -> Result<(), HaltReason> {
+    fn execute(&mut self, output: Output, now: Now) -> Result<(), HaltReason> {
         let shared = &self.sinks.host.state;
         match output {
             Output::Send { to, message } => self.send(to, message),

@@ -71,7 +71,7 @@ pub(crate) struct SelfTest {
     devices: Vec<String>,
     host: Arc<HostHandle>,
     workers: Arc<Workers>,
-    orders: FirewallHandle,
+    firewall_handle: FirewallHandle,
     asker: Arc<Asker>,
     /// Set once the sensors run.
     sensors: OnceLock<Arc<sensor::SensorState>>,
@@ -83,7 +83,7 @@ impl SelfTest {
         config: &Config,
         host: Arc<HostHandle>,
         workers: Arc<Workers>,
-        orders: FirewallHandle,
+        firewall_handle: FirewallHandle,
     ) -> Arc<Self> {
         let own = config.cluster.hosts.get(&config.host);
         Arc::new(Self {
@@ -92,7 +92,7 @@ impl SelfTest {
             devices: tested_devices(config).to_vec(),
             host,
             workers,
-            orders,
+            firewall_handle,
             asker: Arc::default(),
             sensors: OnceLock::new(),
             report: Mutex::default(),
@@ -202,7 +202,7 @@ impl SelfTest {
         let workers = Arc::clone(&self.workers);
         let watch =
             tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token)).await?;
-        let mut hands = LiveActions { client, token, watch, orders: self.orders.clone() };
+        let mut hands = LiveActions { client, token, watch, firewall_handle: self.firewall_handle.clone() };
         let numbered: Vec<_> =
             (0_u32..).zip(&candidates).map(|(number, known)| (number, known.system)).collect();
         for (systems, known) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
@@ -321,7 +321,7 @@ struct LiveActions {
     client: BulkClient,
     token: [u8; 16],
     watch: Watch,
-    orders: FirewallHandle,
+    firewall_handle: FirewallHandle,
 }
 
 impl TestActions for LiveActions {
@@ -350,13 +350,13 @@ impl TestActions for LiveActions {
     }
 
     async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
-        let orders = self.orders.clone();
-        done(tokio::task::spawn_blocking(move || orders.probe(source, DROPPED_FOR)).await)
+        let firewall_handle = self.firewall_handle.clone();
+        done(tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await)
     }
 
     async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
-        let orders = self.orders.clone();
-        done(tokio::task::spawn_blocking(move || orders.end_probe(source)).await)
+        let firewall_handle = self.firewall_handle.clone();
+        done(tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await)
     }
 }
 

@@ -123,7 +123,7 @@ pub(crate) struct Host {
     pub(crate) handle: Arc<HostHandle>,
     pub(crate) driver: JoinHandle<Result<(), HaltReason>>,
     pub(crate) firewall: JoinHandle<()>,
-    pub(crate) orders: FirewallHandle,
+    pub(crate) firewall_handle: FirewallHandle,
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) transport: Transport,
     pub(crate) server: Server,
@@ -162,26 +162,26 @@ impl Host {
         let startup = Startup { config, tokio, host: &host, workers, urgent };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
-        let (orders, spared) = (firewall.orders.clone(), firewall.spared.clone());
-        let services = startup.start_services(&orders);
-        let transport = startup.start_transport(peers, instance, &services, &orders)?;
+        let (firewall_handle, spared) = (firewall.firewall_handle.clone(), firewall.spared.clone());
+        let services = startup.start_services(&firewall_handle);
+        let transport = startup.start_transport(peers, instance, &services, &firewall_handle)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
-        let (durable, (checkpoint_handle, checkpoint_orders)) = (writer.durable_commit(), checkpoints::channel());
+        let (durable, (checkpoint_handle, checkpoint_commands)) = (writer.durable_commit(), checkpoints::channel());
         let sinks = OutputSinks {
             writer,
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
             peers: transport.sender(),
-            actuator: orders.clone(),
-            chapters: chapters::start(Arc::clone(&host), checkpoint_orders.clone(), tokio.handle().clone())?,
-            checkpoints: checkpoint_orders.clone(),
+            actuator: firewall_handle.clone(),
+            chapters: chapters::start(Arc::clone(&host), checkpoint_commands.clone(), tokio.handle().clone())?,
+            checkpoints: checkpoint_commands.clone(),
             host: Arc::clone(&host),
             tokio: tokio.handle().clone(),
         };
         let checkpoint_setup = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
         checkpoints::start(checkpoint_handle, checkpoint_setup)?;
         let driver = driver::start(node, messages, sinks)?;
-        let backend = startup.api_backend(&services, checkpoint_orders)?;
-        startup.start_outside(&services, &orders);
+        let backend = startup.api_backend(&services, checkpoint_commands)?;
+        startup.start_outside(&services, &firewall_handle);
         startup.start_compute(&services);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
@@ -195,7 +195,7 @@ impl Host {
             handle: host,
             driver,
             firewall: firewall_thread,
-            orders,
+            firewall_handle,
             sensors,
             transport,
             server,
@@ -218,7 +218,7 @@ struct Startup<'a> {
 
 /// The firewall, for the services that use it.
 struct Firewall {
-    orders: FirewallHandle,
+    firewall_handle: FirewallHandle,
     status: Arc<FirewallStatus>,
     /// The last committed entry at the start.
     decided: LogIndex,
@@ -259,12 +259,12 @@ impl Startup<'_> {
         let block_feed = BlockFeed::default();
         let started =
             worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.urgent);
-        let (orders, status, thread) = started.context("start the firewall's thread")?;
-        Ok((Firewall { orders, status, decided, block_feed, spared }, thread))
+        let (firewall_handle, status, thread) = started.context("start the firewall's thread")?;
+        Ok((Firewall { firewall_handle, status, decided, block_feed, spared }, thread))
     }
 
     /// Starts the services for other hosts and for people.
-    fn start_services(&self, orders: &FirewallHandle) -> HostServices {
+    fn start_services(&self, firewall_handle: &FirewallHandle) -> HostServices {
         let host = || Arc::clone(self.host);
         let files = Arc::new(SharedFiles::open(&self.config.data));
         self.start_task(FileSyncTask::new(host(), Arc::clone(&files)));
@@ -276,7 +276,7 @@ impl Startup<'_> {
         HostServices {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
-            selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), orders.clone()),
+            selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), firewall_handle.clone()),
             health: Arc::new(HealthReports::new(host(), geo.clone())),
             geo,
             metrics: Arc::new(MetricsReports::new(self.config, host())),
@@ -291,7 +291,7 @@ impl Startup<'_> {
         listener: TcpListener,
         instance: Instance,
         services: &HostServices,
-        orders: &FirewallHandle,
+        firewall_handle: &FirewallHandle,
     ) -> anyhow::Result<Transport> {
         let host = || Arc::clone(self.host);
         let ca_key = KeyFile(self.config.cluster.ca_key.clone());
@@ -322,7 +322,7 @@ impl Startup<'_> {
                     temporary_signer: TemporarySigner { host: host(), ca_key: ca_key.clone() },
                 })),
                 paths: Arc::clone(&self.host.paths),
-                datagrams: Some(Arc::new(WarningReceiver(orders.clone()))),
+                datagrams: Some(Arc::new(WarningReceiver(firewall_handle.clone()))),
                 pairings: Some(Arc::new(SiteHandler::new(
                     Arc::clone(&services.engines),
                     Arc::clone(&services.files),
@@ -370,12 +370,12 @@ impl Startup<'_> {
     }
 
     /// Starts the tasks that use servers outside the cluster.
-    fn start_outside(&self, services: &HostServices, orders: &FirewallHandle) {
+    fn start_outside(&self, services: &HostServices, firewall_handle: &FirewallHandle) {
         let host = || Arc::clone(self.host);
         self.start_task(FeedTask {
             host: host(),
             files: Arc::clone(&services.files),
-            firewall: orders.clone(),
+            firewall: firewall_handle.clone(),
             applied: None,
         });
         let vault = || services.vault.clone();
@@ -501,7 +501,7 @@ impl Startup<'_> {
             workers: Arc::clone(self.workers),
             shared: Arc::clone(&sensors),
             host: Arc::clone(self.host),
-            actuator: firewall.orders.clone(),
+            actuator: firewall.firewall_handle.clone(),
             warnings,
             block_feed: firewall.block_feed.clone(),
             geo: geo.clone(),
@@ -519,14 +519,14 @@ impl Startup<'_> {
         sensors: &Arc<sensor::SensorState>,
         server: &Server,
     ) -> anyhow::Result<()> {
-        let Firewall { orders, status, spared, .. } = firewall;
+        let Firewall { firewall_handle, status, spared, .. } = firewall;
         let HostServices { geo, selftest, .. } = services;
         let host = || Arc::clone(self.host);
-        self.start_task(CountryBlocks::new(host(), geo.clone(), orders.clone()));
+        self.start_task(CountryBlocks::new(host(), geo.clone(), firewall_handle.clone()));
         self.start_task(SensorPolicy {
             host: host(),
             sensors: Arc::clone(sensors),
-            orders: orders.clone(),
+            firewall_handle: firewall_handle.clone(),
             known_sources: Partners::new(self.host.state.registered.clone()),
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
@@ -541,7 +541,7 @@ impl Startup<'_> {
             reports: self.config.hep.as_ref().map(|hep| hep.listen),
             sensors: Arc::clone(sensors),
             firewall: status,
-            orders,
+            firewall_handle,
             source: sensor::source(self.config),
             kernel: kernel_release(),
             space: disk_space::watch(&self.config.data).context("start the thread that watches the disk")?,

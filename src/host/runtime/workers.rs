@@ -46,7 +46,7 @@ pub(crate) struct Workers {
 
 /// A running worker. It ends when this is dropped.
 pub(crate) struct Worker {
-    pub(crate) orders: Sender,
+    pub(crate) commands: Sender,
     pub(crate) reports: Receiver,
     pub(crate) listed: Listed,
 }
@@ -85,14 +85,14 @@ impl Workers {
         channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
             .context("ask the launcher")?;
         drop(OwnedFd::from(theirs));
-        let (mut orders, mut reports) = (Sender::new(ours.try_clone()?), Receiver::of_worker(ours));
-        let sent = orders.send_file(file).and_then(|()| orders.send(settings));
+        let (mut commands, mut reports) = (Sender::new(ours.try_clone()?), Receiver::of_worker(ours));
+        let sent = commands.send_file(file).and_then(|()| commands.send(settings));
         // If the worker has ended, its last words say why.
         let process = ProcessView { name: job.to_string(), ..hello(&mut reports)? };
         sent?;
         let listed = Listed { workers: Arc::clone(self), id: process.id };
         self.note(process);
-        Ok(Worker { orders, reports, listed })
+        Ok(Worker { commands, reports, listed })
     }
 
     /// Adds a process to the list.

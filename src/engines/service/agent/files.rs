@@ -87,15 +87,15 @@ impl<'a> Copy<'a> {
         mode: &str,
         work: impl FnOnce(&Value) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let handle = self.agent.order("guest-file-open", json!({"path": path, "mode": mode}))?;
-        work(&handle).and(self.agent.order("guest-file-close", json!({"handle": handle})).map(drop))
+        let handle = self.agent.execute("guest-file-open", json!({"path": path, "mode": mode}))?;
+        work(&handle).and(self.agent.execute("guest-file-close", json!({"handle": handle})).map(drop))
     }
 }
 
 impl Drop for Copy<'_> {
     fn drop(&mut self) {
         let _the_guest_has_gone =
-            self.agent.order("guest-exec", json!({"path": "rm", "arg": ["-rf", self.folder]}));
+            self.agent.execute("guest-exec", json!({"path": "rm", "arg": ["-rf", self.folder]}));
     }
 }
 
@@ -111,7 +111,7 @@ pub(in crate::service) fn download(
     copy.with_file(&path, "rb", |handle| {
         loop {
             let part = decoded(
-                &copy.agent.order("guest-file-read", json!({"handle": handle, "count": PART_BYTES}))?,
+                &copy.agent.execute("guest-file-read", json!({"handle": handle, "count": PART_BYTES}))?,
                 "buf-b64",
             )?;
             if part.is_empty() {
@@ -137,7 +137,7 @@ pub(in crate::service) fn upload(
             }
             let written = copy
                 .agent
-                .order("guest-file-write", json!({"handle": handle, "buf-b64": BASE64.encode(&part)}))?;
+                .execute("guest-file-write", json!({"handle": handle, "buf-b64": BASE64.encode(&part)}))?;
             if written.get("count") != Some(&json!(part.len())) {
                 return Err(failed("the machine has written only a part; make room in its /var/tmp"));
             }

@@ -81,8 +81,8 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     ip(&host, "link add br9 type bridge");
     host.refuses(start(), ProblemCode::Missing, "which is down");
     ip(&host, "link set br9 up");
-    for order in [awaiting(&host, 1), start()] {
-        assert_eq!(host.ok(order), EngineResponse::Started(running(1)));
+    for request in [awaiting(&host, 1), start()] {
+        assert_eq!(host.ok(request), EngineResponse::Started(running(1)));
         assert!(addresses(&host, "br9").is_empty() && !host.run("ip link show br9").contains("alias"));
         host.stop(1, 0);
     }

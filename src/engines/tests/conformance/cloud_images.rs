@@ -163,7 +163,7 @@ fn a_file_that_fails_a_proof_of_its_own_is_refused() {
         ("printf 'VMA\\0' >given", "vma extract"),
     ] {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        let said = host.order(make(fence(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
+        let said = host.execute(make(fence(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
         assert!(said.detail.contains(words), "{script}: {said}");
     }
 }

@@ -47,7 +47,7 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     assert_eq!(stopped.finish().end, Ok(137));
 
     std::thread::scope(|scope| {
-        scope.spawn(|| host.order(EngineRequest::TestBoot(fence(1), host.definition(1))));
+        scope.spawn(|| host.execute(EngineRequest::TestBoot(fence(1), host.definition(1))));
         let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
         wait_until("a test boot refuses commands", || host.open(script(1, "true")).is_err_and(is_refused));
         host.ok(EngineRequest::Wipe(fence(1)));
@@ -258,7 +258,7 @@ fn a_snapshot_hook_runs_after_every_before() {
 
     set_hook(&host, "sleep 7001", "true");
     let client = host.client.clone();
-    let request = std::thread::spawn(move || crate::host::block_on(client.order(snapshot(4))));
+    let request = std::thread::spawn(move || crate::host::block_on(client.execute(snapshot(4))));
     wait_until("the hook runs", || runs(&host, "sleep 7001"));
     host.kill_service();
     request.join().unwrap().unwrap_err();

@@ -82,7 +82,7 @@ fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
     // zfs-fuse refuses this while the clone is in use, and a host then asks again.
     let drop_snapshot =
         || EngineRequest::DropSnapshot { vps: vps(1), pool: POOL.to_owned(), point: point(1) };
-    let _maybe_busy = host.order(drop_snapshot());
+    let _maybe_busy = host.execute(drop_snapshot());
     assert!(session.finish().bytes().len() > 1 << 20);
     host.ok(drop_snapshot());
     let datasets = host.run("zfs list -H -o name");

@@ -47,8 +47,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
             host.beside_service("umount pools/main/mount");
         }
         host.refuses(EngineRequest::Snapshot(fence(1), point(9)), ProblemCode::EngineFailed, "'main'");
-        for order in [points(1), check(&host, |needs| needs.point = None), EngineRequest::Wipe(fence(1))] {
-            host.refuses(order, ProblemCode::Missing, "'main'");
+        for request in [points(1), check(&host, |needs| needs.point = None), EngineRequest::Wipe(fence(1))] {
+            host.refuses(request, ProblemCode::Missing, "'main'");
         }
     }
 }

@@ -119,7 +119,7 @@ impl Host {
         if let Some(mut earlier) = self.service.replace(service) {
             wait_until("the earlier service ends", || earlier.try_wait().unwrap().is_some());
         }
-        wait_until("the service answers", || self.order(EngineRequest::Observe).is_ok());
+        wait_until("the service answers", || self.execute(EngineRequest::Observe).is_ok());
     }
 
     pub(crate) fn kill_service(&mut self) {
@@ -177,20 +177,20 @@ impl Host {
         ping.args(["ping", "-c", "1", "-W", "1", address]).output().unwrap().status.success()
     }
 
-    pub(crate) fn order(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
-        block_on(self.client.order(order))
+    pub(crate) fn execute(&self, request: EngineRequest) -> Result<EngineResponse, Problem> {
+        block_on(self.client.execute(request))
     }
 
     #[track_caller]
-    pub(crate) fn ok(&self, order: EngineRequest) -> EngineResponse {
-        self.order(order).unwrap()
+    pub(crate) fn ok(&self, request: EngineRequest) -> EngineResponse {
+        self.execute(request).unwrap()
     }
 
     /// The request must fail with this code and these words.
     #[track_caller]
-    pub(crate) fn refuses(&self, order: EngineRequest, code: ProblemCode, words: &str) {
-        let problem = self.order(order.clone()).unwrap_err();
-        assert!(problem.code == code && problem.detail.contains(words), "{order:?}: {problem:?}");
+    pub(crate) fn refuses(&self, request: EngineRequest, code: ProblemCode, words: &str) {
+        let problem = self.execute(request.clone()).unwrap_err();
+        assert!(problem.code == code && problem.detail.contains(words), "{request:?}: {problem:?}");
     }
 
     /// Makes the volume of a container whose first process is this script.
@@ -339,7 +339,7 @@ impl Drop for Host {
         self.signal_service(Signal::CONT);
         for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
             let vps = VpsId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
-            let _ = self.order(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
+            let _ = self.execute(EngineRequest::Wipe(Fence { vps, epoch: Epoch::new(u64::MAX) }));
         }
         self.kill_service();
         let _ = self.namespace_holder.kill();

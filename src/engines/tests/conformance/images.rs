@@ -69,7 +69,7 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
     });
     let path = Layout::of_busybox(config).and(lower.gzip()).and(upper.zstd()).write(&host.scratch.0);
     let mut reports = Vec::new();
-    block_on(host.client.order_with_progress(make_image(1, &path), |progress| reports.push(progress)))
+    block_on(host.client.execute_with_progress(make_image(1, &path), |progress| reports.push(progress)))
         .unwrap();
     assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
     host.ok(EngineRequest::Snapshot(fence(1), point(1)));

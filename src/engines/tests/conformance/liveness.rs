@@ -90,7 +90,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.stop(1, 60);
     assert_eq!(liveness(&host, 1), None);
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
-    let _may_fail = host.order(EngineRequest::Start(fence(2), host.definition(2)));
+    let _may_fail = host.execute(EngineRequest::Start(fence(2), host.definition(2)));
     let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
     assert_eq!((causes(&ended), ended.last_output), (vec![ExitCause::Exit(7)], vec!["no licence".into()]));
     host.ok(EngineRequest::Wipe(fence(2)));

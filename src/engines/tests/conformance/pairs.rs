@@ -92,7 +92,7 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
     assert_eq!(host.running(), []);
     // A slow pool first gets an answer without fresh figures.
     wait_until("the volume is missed", || {
-        host.order(EngineRequest::Inspect(vps(1))).is_err_and(|problem| {
+        host.execute(EngineRequest::Inspect(vps(1))).is_err_and(|problem| {
             problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")
         })
     });

@@ -258,7 +258,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
         let variables = [("RESTIC_REST_USERNAME", "ada"), ("RESTIC_REST_PASSWORD", password)];
         access("rest:http://127.0.0.1:8000/", PASSWORD, &variables)
     };
-    let refusal = host.order(tidy(&with("not this one"), &[], true)).unwrap_err().detail;
+    let refusal = host.execute(tidy(&with("not this one"), &[], true)).unwrap_err().detail;
     assert!(refusal.contains("refuses the keys") && !refusal.contains("this"), "{refusal}");
     host.ok(make(fence(1), image(&machines::empty_disk(&host.scratch.0, "disk", &[])), None));
     let disk = |number| host.volume(number).join("disk.qcow2");

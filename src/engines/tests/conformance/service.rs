@@ -29,9 +29,9 @@ use crate::ports::in_guest;
 const COUNTER: &str = "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
 
 /// Sends a request, which is cancelled when the stream is dropped.
-fn begin(host: &Host, order: &EngineRequest) -> UnixStream {
+fn begin(host: &Host, request: &EngineRequest) -> UnixStream {
     let mut stream = connect(host);
-    writeln!(stream, "{}", json!({"Order": order})).unwrap();
+    writeln!(stream, "{}", json!({"Order": request})).unwrap();
     stream
 }
 
@@ -75,22 +75,22 @@ fn only_root_and_the_hosts_user_may_send_requests() {
     let client = Client::beside(&scratch.0.join("data"));
     let stop =
         || output_of(Command::new(PROGRAM).arg("--stop-servers").arg("--directory").arg(client.directory()));
-    let order_as = |uid| {
-        let order = || {
+    let execute_as = |uid| {
+        let request = || {
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(uid), Uid::ROOT).unwrap();
-            block_on(client.order(EngineRequest::Observe)).map_err(|problem| problem.code)
+            block_on(client.execute(EngineRequest::Observe)).map_err(|problem| problem.code)
         };
-        thread::scope(|scope| scope.spawn(order).join().unwrap())
+        thread::scope(|scope| scope.spawn(request).join().unwrap())
     };
     for _ in 0..2 {
         engines::spawn(Path::new(PROGRAM), &client, USER).unwrap();
     }
     let (served, refused) = (Ok(EngineResponse::Running(Vec::new())), Err(ProblemCode::EnginesUnreachable));
-    let mut answers = vec![order_as(0), order_as(USER), order_as(USER - 1)];
+    let mut answers = vec![execute_as(0), execute_as(USER), execute_as(USER - 1)];
     fs::set_permissions(client.directory().join("orders.sock"), Permissions::from_mode(0o666)).unwrap();
-    answers.push(order_as(USER - 1));
+    answers.push(execute_as(USER - 1));
     stop();
-    answers.push(order_as(0));
+    answers.push(execute_as(0));
     assert_eq!(answers, [served.clone(), served, refused.clone(), refused.clone(), refused]);
 
     std::os::unix::fs::chown(&scratch.0, Some(USER), None).unwrap();
@@ -130,7 +130,7 @@ fn bad_values_are_refused_before_anything_runs() {
     host.refuses(EngineRequest::Observe, ProblemCode::EnginesUnreachable, "");
     drop(crowd);
     wait_until("there is room again", || {
-        host.order(EngineRequest::Observe) == Ok(EngineResponse::Running(Vec::new()))
+        host.execute(EngineRequest::Observe) == Ok(EngineResponse::Running(Vec::new()))
     });
 }
 
@@ -150,7 +150,7 @@ fn fences_outlive_the_service_and_a_wipe_ends_its_epoch() {
             EngineRequest::SetMac(fence, crate::host::mac(7)),
             EngineRequest::Snapshot(fence, point(1)),
         ];
-        late.into_iter().for_each(|order| host.refuses(order, ProblemCode::Fenced, words));
+        late.into_iter().for_each(|request| host.refuses(request, ProblemCode::Fenced, words));
     }
     host.refuses(EngineRequest::Wipe(fence_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
     host.ok(EngineRequest::Wipe(fence_in(2, 5)));

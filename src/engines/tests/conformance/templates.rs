@@ -55,10 +55,10 @@ fn download(template: &str, archives: &Path) {
     let mut command = Command::new("unshare");
     command.args(["--mount", "setpriv", "--pdeathsig", "KILL", PROGRAM, "engines", "--user", "0"]);
     let mut service = command.arg("--directory").arg(client.directory()).spawn().unwrap();
-    wait_until("the service answers", || block_on(client.order(EngineRequest::Observe)).is_ok());
+    wait_until("the service answers", || block_on(client.execute(EngineRequest::Observe)).is_ok());
     let (name, site) = (POOL.to_owned(), PoolSite::Loop(1 << 30));
-    let made = block_on(client.order(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site }))
-        .and_then(|_| block_on(client.order(make_server(2, template, Vec::new()))));
+    let made = block_on(client.execute(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site }))
+        .and_then(|_| block_on(client.execute(make_server(2, template, Vec::new()))));
     service.kill().unwrap();
     service.wait().unwrap();
     made.unwrap();

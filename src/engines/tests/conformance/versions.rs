@@ -29,7 +29,7 @@ fn a_service_that_cannot_read_a_request_is_to_be_restarted() {
     };
     let answer = std::thread::scope(|scope| {
         scope.spawn(refuse);
-        block_on(Client::at(scratch.0.clone()).order(EngineRequest::Space))
+        block_on(Client::at(scratch.0.clone()).execute(EngineRequest::Space))
     });
     let problem = answer.unwrap_err();
     assert!(problem.detail.contains("systemctl restart palisade-engines"), "{problem}");

@@ -85,13 +85,13 @@ impl Host {
         ]);
         let service = self.service.insert(service.arg(self.client.directory()).spawn().unwrap());
         let mut tries = tokio::time::interval(Duration::from_millis(10));
-        while self.client.order(EngineRequest::Observe).await.is_err() {
+        while self.client.execute(EngineRequest::Observe).await.is_err() {
             assert_eq!(service.try_wait().unwrap(), None);
             tries.tick().await;
         }
         if self.pool != POOL {
             // The service opens an image at its first use, and sweeps it then.
-            self.client.order(EngineRequest::Points { vps: VPS, pool: POOL.to_owned() }).await.unwrap();
+            self.client.execute(EngineRequest::Points { vps: VPS, pool: POOL.to_owned() }).await.unwrap();
         }
     }
 
@@ -146,8 +146,8 @@ impl Host {
     }
 
     pub(crate) async fn drop_point(&self, number: u16) {
-        let order = EngineRequest::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
-        self.client.order(order).await.unwrap();
+        let request = EngineRequest::DropSnapshot { vps: VPS, pool: POOL.to_owned(), point: point(number) };
+        self.client.execute(request).await.unwrap();
     }
 
     /// All that the pool has of virtual servers.

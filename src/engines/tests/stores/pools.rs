@@ -178,7 +178,7 @@ fn a_service_in_a_new_namespace_uses_the_loop_device_that_is_there() {
             "sh",
         ])
         .await;
-        let Ok(EngineResponse::Space(space)) = host.client.order(EngineRequest::Space).await else {
+        let Ok(EngineResponse::Space(space)) = host.client.execute(EngineRequest::Space).await else {
             panic!("no space")
         };
         assert_eq!((space.len(), devices()), (1, before));

@@ -107,7 +107,7 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
             host.client
-                .order(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(epoch) }, 0))
+                .execute(EngineRequest::Stop(Fence { vps: VPS, epoch: Epoch::new(epoch) }, 0))
                 .await
                 .unwrap();
             refused(&b, good(), ProblemCode::Fenced, &format!("(epoch 1 < {epoch})")).await;

@@ -85,7 +85,7 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
         sh(&format!("cp {} /mnt/instant", host.volume().join(DISK).display()));
         host.write(&host.volume(), 0, b"later");
         let work = CallContext::default();
-        let mut copy = |order: &engines::stores::DiskOrder<'_>| {
+        let mut copy = |order: &engines::stores::DiskCopyRequest<'_>| {
             sh(&format!("qemu-img convert -O raw /mnt/instant {}", order.target.display()));
             Ok(engines::stores::Copied::Whole(None))
         };

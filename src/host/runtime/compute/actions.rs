@@ -64,11 +64,11 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Request(EngineRequest::TestBoot(fence, definition), _) => {
             planned.report(test_boot(engines, planned, *fence, definition).await)
         }
-        Action::Request(order, secret) => {
-            planned.report(send_engine_request(engines, planned, order.clone(), secret.clone()).await)
+        Action::Request(engine_request, secret) => {
+            planned.report(send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await)
         }
-        Action::StartLeased(order) => {
-            planned.report(send_engine_request(engines, planned, order.clone(), None).await)
+        Action::StartLeased(engine_request) => {
+            planned.report(send_engine_request(engines, planned, engine_request.clone(), None).await)
         }
         Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
         Action::Probed(vps, probe, snapshot) => {
@@ -126,7 +126,7 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
                 .and_then(|job| compute.measurement_for(job))
         };
         let Some(question) = question else { return report };
-        match engines.client.order(question).await {
+        match engines.client.execute(question).await {
             Ok(EngineResponse::Bytes(bytes)) => *result = Ok(Output::Measured(bytes)),
             Ok(_) => {}
             Err(problem) => *result = Err(problem),
@@ -189,7 +189,7 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: VpsId) -> Calls {
 async fn add_secrets(
     engines: &EngineHost,
     planned: &PlannedAction,
-    order: &mut EngineRequest,
+    engine_request: &mut EngineRequest,
     sealed_password: Option<Sealed>,
 ) -> Result<(), Problem> {
     let open = |sealed, purpose: &str| {
@@ -197,12 +197,12 @@ async fn add_secrets(
         opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
     };
     if let (EngineRequest::Shared(SharedRequest::MakePool(.., key)), Some(sealed)) =
-        (&mut *order, &sealed_password)
+        (&mut *engine_request, &sealed_password)
     {
         key.0 = String::from_utf8_lossy(&open(sealed.clone(), CEPH_KEY).await?).into_owned();
     }
     let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(job, ..)) =
-        (order, &planned.name)
+        (engine_request, &planned.name)
     else {
         return Ok(());
     };
@@ -222,34 +222,34 @@ async fn add_secrets(
 async fn send_engine_request(
     engines: &EngineHost,
     planned: &PlannedAction,
-    mut order: EngineRequest,
+    mut engine_request: EngineRequest,
     secret: Option<Sealed>,
 ) -> Result<EngineResponse, Problem> {
-    add_secrets(engines, planned, &mut order, secret).await?;
+    add_secrets(engines, planned, &mut engine_request, secret).await?;
     if planned.uses_volume_of().is_some() {
         notice_older_disk(engines, planned).await?;
-    } else if let Some(vps) = order.snapshot_owner() {
+    } else if let Some(vps) = engine_request.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
         drop(engines.report_lost_snapshots(vps).await);
     }
     if let (EngineRequest::Start(fence, _), true) =
-        (&order, planned.is_restart && engines.host.leader().is_some())
+        (&engine_request, planned.is_restart && engines.host.leader().is_some())
     {
         let (vps, generation) = (fence.vps, planned.generation);
         drop(engines.report(Report::Condition { vps, generation, condition: Condition::Stopped(None) }).await);
     }
-    hide_resets(engines, planned, &order).await;
+    hide_resets(engines, planned, &engine_request).await;
     let report = |progress| note_progress(engines, planned, progress);
-    let mut answer = engines.client.order_with_progress(order.clone(), report).await;
+    let mut answer = engines.client.execute_with_progress(engine_request.clone(), report).await;
     if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, fence, .. }, Err(problem)) =
-        (&order, &answer)
+        (&engine_request, &answer)
         && problem.code == ProblemCode::Missing
     {
         let place = PoolRef { host: engines.local_host_id(), pool: pool.clone() };
         let is_shared = engines.host.views().compute.is_shared(&place);
         let pool = if is_shared { image_pool(pool, fence.vps) } else { place.pool };
         engines.fetch_image(*image, &pool, report).await?;
-        answer = engines.client.order_with_progress(order, report).await;
+        answer = engines.client.execute_with_progress(engine_request, report).await;
     }
     match &answer {
         // Record a new pool in the log before the task that created it ends.
@@ -295,9 +295,9 @@ async fn send_both(
     first: &EngineRequest,
     second: &EngineRequest,
 ) -> Result<EngineResponse, Problem> {
-    drop(engines.client.order(first.clone()).await);
+    drop(engines.client.execute(first.clone()).await);
     notice_older_disk(engines, planned).await?;
-    engines.client.order(second.clone()).await
+    engines.client.execute(second.clone()).await
 }
 
 /// Tells the cluster of lost snapshots before a volume is used. No copy is made until it has heard
@@ -319,12 +319,12 @@ async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Res
 }
 
 /// Without it, phones on TCP only come back later, so the start or the stop goes on.
-async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, order: &EngineRequest) {
+async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
     let ports = |vps: &Vps| {
         let addresses = Vec::from_iter(vps.profile.addresses().map(|own| own.address));
         engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
     };
-    let request = resets::before(&engines.host.views().compute, (planned, order), ports);
+    let request = resets::before(&engines.host.views().compute, (planned, engine_request), ports);
     if let Some(request) = request
         && let Err(problem) = engines.query(request).await
     {

@@ -160,10 +160,10 @@ impl EngineHost {
     }
 
     /// Sends a quick request to the engine service, with a timeout.
-    pub(super) async fn query(&self, order: EngineRequest) -> Result<EngineResponse, Problem> {
+    pub(super) async fn query(&self, engine_request: EngineRequest) -> Result<EngineResponse, Problem> {
         let late =
             || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
-        timeout(ENGINE_QUERY_TIMEOUT, self.client.order(order)).await.unwrap_or_else(|_| Err(late()))
+        timeout(ENGINE_QUERY_TIMEOUT, self.client.execute(engine_request)).await.unwrap_or_else(|_| Err(late()))
     }
 
     /// Puts the question of a check to one of this host's servers.
@@ -365,7 +365,7 @@ impl EngineHost {
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }
             PeerEngineRequest::StoredServers(pool) => serde_json::to_vec(
-                &self.client.order(EngineRequest::Archive(ArchiveRequest::StoredServers(pool))).await,
+                &self.client.execute(EngineRequest::Archive(ArchiveRequest::StoredServers(pool))).await,
             ),
             PeerEngineRequest::Promise(seconds, servers) => serde_json::to_vec(
                 &self.reconcile(|reconciler, at, _| reconciler.promise(at, (from, seconds), servers)),

@@ -74,7 +74,7 @@ impl EngineHost {
 
     /// Whether the engine service answers. If leases depend on it, this waits until it does.
     async fn reach_engine_service(&self, has_leases: bool) -> bool {
-        while self.client.order(EngineRequest::Version).await.is_err() {
+        while self.client.execute(EngineRequest::Version).await.is_err() {
             if !has_leases {
                 return false;
             }
@@ -85,7 +85,7 @@ impl EngineHost {
 
     /// Whether the machine shuts down, and its servers have stopped.
     async fn stop_servers_at_shutdown(&self) -> bool {
-        let answer = timeout(SHUTDOWN_TIMEOUT, self.client.order(EngineRequest::ShutDown)).await;
+        let answer = timeout(SHUTDOWN_TIMEOUT, self.client.execute(EngineRequest::ShutDown)).await;
         answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
     }
 

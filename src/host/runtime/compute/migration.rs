@@ -45,7 +45,7 @@ impl EngineHost {
     pub(super) async fn check_hardware(&self, machine: &LiveMove) -> Result<EngineResponse, Problem> {
         let check =
             MigrationRequest::Check(machine.definition.pool.clone(), self.hardware_of(machine).await?.into());
-        self.client.order(EngineRequest::Migration(check)).await
+        self.client.execute(EngineRequest::Migration(check)).await
     }
 
     /// Brings the machine. Whether it has arrived is what the own engine service says afterwards,
@@ -57,7 +57,7 @@ impl EngineHost {
     ) -> Result<EngineResponse, Problem> {
         let relayed = self.relay_machine(machine, report).await;
         let answer =
-            self.client.order(EngineRequest::Migration(MigrationRequest::Conclude(machine.fence))).await?;
+            self.client.execute(EngineRequest::Migration(MigrationRequest::Conclude(machine.fence))).await?;
         if matches!(answer, EngineResponse::Arrived(Some(_))) {
             Ok(answer)
         } else {

@@ -88,7 +88,7 @@ impl BackgroundTask for SnapshotSizeTask {
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
         if let Ok(Ok(EngineResponse::Bytes(bytes))) = timeout(
             SIZE_MEASUREMENT_TIMEOUT,
-            self.engines.client.order(EngineRequest::Measure { vps, pool, point }),
+            self.engines.client.execute(EngineRequest::Measure { vps, pool, point }),
         )
         .await
         {

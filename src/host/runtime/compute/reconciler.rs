@@ -104,7 +104,7 @@ impl BackgroundTask for ReconcilerTask {
             (std::mem::take(effects), rest.min(LONGEST_REST))
         });
         self.running.retain(|_, action| !action.is_finished());
-        effects.into_iter().for_each(|effect| self.carry_out(effect));
+        effects.into_iter().for_each(|effect| self.execute(effect));
         let is_at_step =
             |job| self.running.keys().any(|name| matches!(name, ActionKey::Step(own, ..) if *own == job));
         self.engines.progress().retain(|job, _| is_at_step(*job));
@@ -129,7 +129,7 @@ impl ReconcilerTask {
         Self { engines, running: BTreeMap::new(), applied, results }
     }
 
-    fn carry_out(&mut self, effect: Effect) {
+    fn execute(&mut self, effect: Effect) {
         let engines = Arc::clone(&self.engines);
         match effect {
             Effect::Run(planned) => {

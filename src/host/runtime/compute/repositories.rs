@@ -77,9 +77,9 @@ impl EngineHost {
         dataset: String,
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
-        let order = EngineRequest::Repository(self.access_to(&dataset).await?, request);
+        let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
         let report = |progress| _ = self.progress().insert(job, progress);
-        let answer = self.client_for(job).order_with_progress(order, report).await?;
+        let answer = self.client_for(job).execute_with_progress(engine_request, report).await?;
         if let EngineResponse::Backups(stored) = &answer {
             self.report_tidying(dataset, stored, &RepositoryFindings::default()).await?;
         } else if let EngineResponse::Tidied(stored, findings) = &answer {

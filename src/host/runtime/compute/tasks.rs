@@ -39,7 +39,7 @@ pub(crate) fn start_engine_service(folder: &Path) -> Option<impl Future<Output =
     let start = || -> anyhow::Result<_> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let answer = runtime
-            .block_on(async { timeout(ENGINE_QUERY_TIMEOUT, client.order(EngineRequest::Observe)).await });
+            .block_on(async { timeout(ENGINE_QUERY_TIMEOUT, client.execute(EngineRequest::Observe)).await });
         if matches!(answer, Ok(Ok(_))) {
             return Ok(None);
         }
@@ -51,7 +51,7 @@ pub(crate) fn start_engine_service(folder: &Path) -> Option<impl Future<Output =
             std::thread::spawn(move || service.wait());
         }
         loop {
-            drop(client.order(EngineRequest::Observe).await);
+            drop(client.execute(EngineRequest::Observe).await);
             sleep(CAPABILITY_QUERY_INTERVAL / 2).await;
         }
     })

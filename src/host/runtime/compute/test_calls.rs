@@ -38,7 +38,7 @@ impl EngineHost {
                 .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server has no address on this host"))?
         };
         let request = EngineRequest::TestCall(id, card, self.test_call_order(id).await?);
-        match timeout(CALL_TIMEOUT, self.client.order(request)).await {
+        match timeout(CALL_TIMEOUT, self.client.execute(request)).await {
             Ok(Ok(EngineResponse::Called(call))) => {
                 Ok(self.host.views().compute.judged_by_forwards(id, calls::rate_test_call(call)))
             }

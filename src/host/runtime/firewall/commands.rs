@@ -119,19 +119,19 @@ pub(crate) struct FirewallHandle {
 
 /// Receives commands, on the firewall's thread.
 pub(crate) struct CommandReceiver {
-    orders: Receiver<FirewallCommand>,
+    commands: Receiver<FirewallCommand>,
     lost: Arc<AtomicBool>,
 }
 
 impl CommandReceiver {
     /// Waits for the next command, at most this long.
     pub(crate) fn next(&self, within: Duration) -> Result<FirewallCommand, RecvTimeoutError> {
-        self.orders.recv_timeout(within)
+        self.commands.recv_timeout(within)
     }
 
     /// The commands that are queued already.
     pub(crate) fn ready(&self) -> impl Iterator<Item = FirewallCommand> {
-        self.orders.try_iter()
+        self.commands.try_iter()
     }
 
     /// Whether commands were dropped since the last call.
@@ -142,9 +142,9 @@ impl CommandReceiver {
 
 impl FirewallHandle {
     pub(crate) fn channel() -> (Self, CommandReceiver) {
-        let (sender, orders) = sync_channel(MAX_COMMANDS);
+        let (sender, commands) = sync_channel(MAX_COMMANDS);
         let lost = Arc::new(AtomicBool::new(false));
-        (Self { sender, lost: Arc::clone(&lost) }, CommandReceiver { orders, lost })
+        (Self { sender, lost: Arc::clone(&lost) }, CommandReceiver { commands, lost })
     }
 
     /// Applies a change that the log made to the plan.
@@ -231,11 +231,11 @@ impl FirewallHandle {
 
     fn ask(
         &self,
-        order: impl FnOnce(SyncSender<Result<(), NotTaken>>) -> FirewallCommand,
+        command: impl FnOnce(SyncSender<Result<(), NotTaken>>) -> FirewallCommand,
     ) -> Result<(), NotTaken> {
         let (reply, answer) = sync_channel(1);
         // Not counted as dropped: the plan knows nothing of tests.
-        self.sender.try_send(order(reply)).map_err(|_| NotTaken::Silent)?;
+        self.sender.try_send(command(reply)).map_err(|_| NotTaken::Silent)?;
         answer.recv_timeout(TIMEOUT).unwrap_or(Err(NotTaken::Silent))
     }
 
@@ -249,8 +249,8 @@ impl FirewallHandle {
         let _ = self.sender.send(FirewallCommand::Stop); // It has ended already.
     }
 
-    fn offer(&self, order: FirewallCommand) -> bool {
-        let has_room = self.sender.try_send(order).is_ok();
+    fn offer(&self, command: FirewallCommand) -> bool {
+        let has_room = self.sender.try_send(command).is_ok();
         self.lost.fetch_or(!has_room, Ordering::Relaxed);
         has_room
     }
@@ -264,9 +264,9 @@ mod tests {
 
     #[test]
     fn a_test_gets_the_kernels_answer() {
-        let (orders, waiting) = FirewallHandle::channel();
+        let (commands, waiting) = FirewallHandle::channel();
         let asking = std::thread::scope(|scope| {
-            let asking = scope.spawn(|| (orders.probe(SOURCE, Duration::MAX), orders.end_probe(SOURCE)));
+            let asking = scope.spawn(|| (commands.probe(SOURCE, Duration::MAX), commands.end_probe(SOURCE)));
             let FirewallCommand::Probe { source: SOURCE, reply, .. } = waiting.next(TIMEOUT).unwrap() else {
                 panic!("another command");
             };
@@ -282,9 +282,9 @@ mod tests {
 
     #[test]
     fn a_thread_that_has_ended_does_not_answer() {
-        let (orders, waiting) = FirewallHandle::channel();
+        let (commands, waiting) = FirewallHandle::channel();
         drop(waiting);
-        assert_eq!(orders.probe(SOURCE, Duration::MAX), Err(NotTaken::Silent));
-        orders.rate_limit(SOURCE.ip(), Duration::MAX);
+        assert_eq!(commands.probe(SOURCE, Duration::MAX), Err(NotTaken::Silent));
+        commands.rate_limit(SOURCE.ip(), Duration::MAX);
     }
 }

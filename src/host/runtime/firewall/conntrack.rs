@@ -63,14 +63,14 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
 }
 
 fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> anyhow::Result<usize> {
-    worker.orders.send(&(sources, ports))?;
+    worker.commands.send(&(sources, ports))?;
     worker.reports.receive::<Result<usize, String>>()?.map_err(|why| anyhow!(why))
 }
 
 /// The process's side.
 pub(crate) fn serve() -> anyhow::Result<()> {
-    let Link { mut orders, mut reports } = Starting::begin::<()>(&Job::Flows)?.0.confine()?;
-    while let Ok((sources, ports)) = orders.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
+    let Link { mut commands, mut reports } = Starting::begin::<()>(&Job::Flows)?.0.confine()?;
+    while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
         reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(describe))?;
     }
     Ok(())

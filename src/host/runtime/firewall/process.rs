@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A method of [`Firewall`] with its arguments.
 #[derive(Serialize, Deserialize)]
-enum Order<'a> {
+enum FirewallRequest<'a> {
     Apply {
         changes: Cow<'a, [Change]>,
         now: Timestamp,
@@ -105,61 +105,61 @@ impl FirewallProcess {
     }
 
     pub(crate) fn apply(&mut self, changes: &[Change], now: Timestamp) -> anyhow::Result<Applied> {
-        self.ask(&Order::Apply { changes: changes.into(), now })
+        self.ask(&FirewallRequest::Apply { changes: changes.into(), now })
     }
 
     pub(crate) fn converge(&mut self, desired: &Desired, now: Timestamp) -> anyhow::Result<Drift> {
         if let Some(feeds) = &desired.feeds
             && !self.feeds.as_ref().is_some_and(|held| Arc::ptr_eq(held, feeds))
         {
-            self.ask::<()>(&Order::Feeds(Cow::Borrowed(feeds)))?;
+            self.ask::<()>(&FirewallRequest::Feeds(Cow::Borrowed(feeds)))?;
             self.feeds = Some(Arc::clone(feeds));
         }
-        self.ask(&Order::Converge { desired: Box::new(Cow::Borrowed(desired)), now })
+        self.ask(&FirewallRequest::Converge { desired: Box::new(Cow::Borrowed(desired)), now })
     }
 
     pub(crate) fn load_feeds(&mut self) -> anyhow::Result<bool> {
-        self.ask(&Order::LoadFeeds)
+        self.ask(&FirewallRequest::LoadFeeds)
     }
 
     pub(crate) fn relayout(&mut self, layout: Layout) -> anyhow::Result<TableState> {
-        self.ask(&Order::Relayout(layout))
+        self.ask(&FirewallRequest::Relayout(layout))
     }
 
     pub(crate) fn set_countries(&mut self, ranges: Vec<(IpAddr, IpAddr)>) -> anyhow::Result<()> {
-        self.ask(&Order::SetCountries(ranges))
+        self.ask(&FirewallRequest::SetCountries(ranges))
     }
 
     pub(crate) fn set_partition_countries(
         &mut self,
         networks: &actuators::firewall::CountryNetworks,
     ) -> anyhow::Result<()> {
-        self.ask(&Order::SetPartitionCountries(Cow::Borrowed(networks)))
+        self.ask(&FirewallRequest::SetPartitionCountries(Cow::Borrowed(networks)))
     }
 
     pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
-        self.ask(&Order::StepCountries)
+        self.ask(&FirewallRequest::StepCountries)
     }
 
     pub(crate) fn follow_devices(&mut self) -> anyhow::Result<bool> {
-        self.ask(&Order::FollowDevices)
+        self.ask(&FirewallRequest::FollowDevices)
     }
 
     pub(crate) fn is_intact(&mut self) -> anyhow::Result<bool> {
-        self.ask(&Order::IsIntact)
+        self.ask(&FirewallRequest::IsIntact)
     }
 
     pub(crate) fn counts(&mut self, now: Timestamp) -> anyhow::Result<Counts> {
-        self.ask(&Order::Count(now))
+        self.ask(&FirewallRequest::Count(now))
     }
 
     pub(crate) fn remove(mut self) -> anyhow::Result<()> {
-        self.ask(&Order::Remove)
+        self.ask(&FirewallRequest::Remove)
     }
 
-    fn ask<T: DeserializeOwned>(&mut self, order: &Order<'_>) -> anyhow::Result<T> {
+    fn ask<T: DeserializeOwned>(&mut self, request: &FirewallRequest<'_>) -> anyhow::Result<T> {
         // If the process has ended, the answer says so more plainly.
-        let sent = self.worker.orders.send(order);
+        let sent = self.worker.commands.send(request);
         let answer = self.worker.reports.receive().and_then(|answer: Answer<T>| sent.map(|()| answer));
         let Answer { outcome, mode } = answer.context("ask the firewall's process")?;
         if let Some(mode) = mode {
@@ -187,40 +187,40 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     check(&layout)?;
     system::raise_priority();
     let bell = starting.file.take().context("the host has passed no socket for notices")?;
-    let Link { mut orders, reports: mut host } = starting.confine()?;
+    let Link { mut commands, reports: mut host } = starting.confine()?;
     let watch = Watch::start(&layout, bell.into())?;
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
     let (mut server, mut feeds) = (Server { mode: firewall.mode(), firewall, host }, None);
-    while let Ok(order) = orders.receive() {
-        match order {
-            Order::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),
-            Order::Feeds(dropped) => {
+    while let Ok(request) = commands.receive() {
+        match request {
+            FirewallRequest::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),
+            FirewallRequest::Feeds(dropped) => {
                 feeds = Some(Arc::new(dropped.into_owned()));
                 server.answer(|_| Ok(()))
             }
-            Order::Converge { desired, now } => {
+            FirewallRequest::Converge { desired, now } => {
                 let desired = Desired { feeds: feeds.clone(), ..desired.into_owned() };
                 server.answer(|firewall| firewall.converge(&desired, now))
             }
-            Order::LoadFeeds => server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false)),
-            Order::Relayout(layout) => {
+            FirewallRequest::LoadFeeds => server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false)),
+            FirewallRequest::Relayout(layout) => {
                 check(&layout)?;
                 server.answer(|firewall| firewall.relayout(layout))
             }
-            Order::SetCountries(ranges) => {
+            FirewallRequest::SetCountries(ranges) => {
                 server.firewall.set_countries(ranges.into_iter());
                 server.answer(|_| Ok(()))
             }
-            Order::SetPartitionCountries(networks) => {
+            FirewallRequest::SetPartitionCountries(networks) => {
                 server.answer(|firewall| firewall.set_partition_countries(networks.into_owned()))
             }
-            Order::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
-            Order::FollowDevices => server.answer(Firewall::follow_devices),
-            Order::IsIntact => server.answer(Firewall::is_intact),
-            Order::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
-            Order::Remove => {
+            FirewallRequest::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
+            FirewallRequest::FollowDevices => server.answer(Firewall::follow_devices),
+            FirewallRequest::IsIntact => server.answer(Firewall::is_intact),
+            FirewallRequest::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
+            FirewallRequest::Remove => {
                 let outcome = server.firewall.remove().map_err(describe);
                 return Ok(server.host.send(&Answer { outcome, mode: None })?);
             }

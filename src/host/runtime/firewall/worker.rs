@@ -56,7 +56,7 @@ enum Taken {
 }
 
 struct FirewallWorker {
-    orders: CommandReceiver,
+    commands: CommandReceiver,
     /// For the notices of the firewall's process.
     own_handle: FirewallHandle,
     repairs: Repairs,
@@ -130,11 +130,11 @@ pub(crate) fn start(
     urgent: &Urgent,
 ) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
     let Setup { workers, layout, connection_ports, never_block } = setup;
-    let (sender, orders) = FirewallHandle::channel();
+    let (sender, commands) = FirewallHandle::channel();
     let shared = Arc::new(FirewallStatus::default());
     let layout = suited_to_bridges(layout, config);
     let actuator = FirewallWorker {
-        orders,
+        commands,
         own_handle: sender.clone(),
         repairs: Repairs::default(),
         host,
@@ -196,19 +196,19 @@ impl FirewallWorker {
                 self.next_converge.min(self.counters.next).min(self.switch.next_poll).min(self.repairs.next())
             };
             let wait = until.saturating_sub(self.host.clocks.now().monotonic);
-            let first = match self.orders.next(wait) {
-                Ok(order) => Some(order),
+            let first = match self.commands.next(wait) {
+                Ok(command) => Some(command),
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => return,
             };
             let batch: Vec<FirewallCommand> =
-                first.into_iter().chain(self.orders.ready().take(BATCH)).collect();
+                first.into_iter().chain(self.commands.ready().take(BATCH)).collect();
             // A plan would restore the table that `palisade panic-open` has just removed.
-            if batch.iter().any(|order| matches!(order, FirewallCommand::Plan { .. })) {
+            if batch.iter().any(|command| matches!(command, FirewallCommand::Plan { .. })) {
                 self.switch.next_poll = Duration::ZERO;
                 self.poll_switch();
             }
-            if self.carry_out(batch) {
+            if self.execute(batch) {
                 self.stop();
                 return self.publish();
             }
@@ -282,11 +282,11 @@ impl FirewallWorker {
     }
 
     /// Carries out a batch of commands, in order. Returns whether the thread must end.
-    fn carry_out(&mut self, batch: Vec<FirewallCommand>) -> bool {
+    fn execute(&mut self, batch: Vec<FirewallCommand>) -> bool {
         let now = self.host.clocks.now().wall;
         let (mut changes, mut triggered, mut is_over) = (Vec::new(), Vec::new(), false);
-        for order in batch {
-            match order {
+        for command in batch {
+            match command {
                 FirewallCommand::Change { change, upto } => {
                     changes.extend(self.follow(&change, now));
                     self.upto = upto;
@@ -694,7 +694,7 @@ impl FirewallWorker {
         let is_due = self.next_converge <= self.host.clocks.now().monotonic;
         // The requested plan may have been lost in a full queue.
         self.is_plan_asked &= !is_due;
-        if self.orders.were_lost() || is_due {
+        if self.commands.were_lost() || is_due {
             self.ask_for_plan();
         }
     }

@@ -178,7 +178,7 @@ impl CallTask {
         if !std::mem::replace(&mut self.is_counting, !servers.is_empty()) && servers.is_empty() {
             return Vec::new();
         }
-        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Audio(servers))).await;
+        let answer = timeout(ENGINE_TIMEOUT, self.engines.execute(EngineRequest::Audio(servers))).await;
         let Ok(Ok(EngineResponse::Audio(audio))) = answer else { return Vec::new() };
         self.audio_problem =
             audio.as_ref().err().map(|problem| format!("the quality of calls is unknown: {problem}"));

@@ -178,7 +178,7 @@ impl ServiceMonitor {
 
     /// `None` if the engine service does not answer, or is too old to know the request.
     async fn liveness(&self) -> Option<Liveness> {
-        let answer = timeout(ENGINE_TIMEOUT, self.engines.order(EngineRequest::Liveness)).await;
+        let answer = timeout(ENGINE_TIMEOUT, self.engines.execute(EngineRequest::Liveness)).await;
         if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer { Some(liveness) } else { None }
     }
 
@@ -552,7 +552,7 @@ fn health_check(blocks: Blocks<'_>, vps: &Vps, check: HealthCheckSetting) -> Opt
 /// An engine service that fails says nothing about the servers.
 async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(VpsId, HealthCheckResult)> {
     let unknown = health_checks.iter().map(|health_check| (health_check.vps, HealthCheckResult::Unknown)).collect();
-    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::CheckHealth(health_checks))).await;
+    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::CheckHealth(health_checks))).await;
     if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer { replies } else { unknown }
 }
 

@@ -133,7 +133,7 @@ impl TollWork {
 
 /// Returns what has failed.
 async fn order(engines: Client, name: String, request: EngineRequest) -> Option<String> {
-    let problem = match timeout(ENGINE_TIMEOUT, engines.order(request)).await {
+    let problem = match timeout(ENGINE_TIMEOUT, engines.execute(request)).await {
         Ok(answer) => answer.err()?.to_string(),
         Err(_) => "the engine service does not answer".to_owned(),
     };

@@ -70,7 +70,7 @@ impl Waking {
         self.rounds += 1;
         self.sending = Some(tokio::spawn(async move {
             for request in requests {
-                if let Ok(Err(problem)) = timeout(REQUEST_TIMEOUT, engines.order(request)).await {
+                if let Ok(Err(problem)) = timeout(REQUEST_TIMEOUT, engines.execute(request)).await {
                     tracing::warn!(server = %name, "cannot wake its phones: {problem}");
                 }
             }

@@ -19,7 +19,7 @@ const PROCESSES_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
     let earlier = Machine::read();
-    let asking = timeout(PROCESSES_TIMEOUT, engines.order(EngineRequest::BusiestProcesses));
+    let asking = timeout(PROCESSES_TIMEOUT, engines.execute(EngineRequest::BusiestProcesses));
     let (answer, ()) = join(asking, sleep(CPU_SAMPLE_TIME)).await;
     let load = Machine::read().load_since(&earlier);
     let Ok(Ok(EngineResponse::BusiestProcesses(BusiestProcesses { processes, stale_millis }))) = answer

@@ -95,7 +95,7 @@ impl SamplerTask {
         if servers.is_empty() {
             return BTreeMap::new();
         }
-        match timeout(ENGINE_TIMEOUT, self.shared.engines.order(EngineRequest::Counters(servers))).await {
+        match timeout(ENGINE_TIMEOUT, self.shared.engines.execute(EngineRequest::Counters(servers))).await {
             Ok(Ok(EngineResponse::Counters(counters))) => counters.into_iter().collect(),
             _ => BTreeMap::new(),
         }

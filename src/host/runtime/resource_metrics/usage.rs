@@ -174,7 +174,7 @@ impl UsageTask {
         if servers.is_empty() {
             return Some(BTreeMap::new());
         }
-        match timeout(ENGINE_TIMEOUT, self.shared.engines.order(EngineRequest::Counters(servers))).await {
+        match timeout(ENGINE_TIMEOUT, self.shared.engines.execute(EngineRequest::Counters(servers))).await {
             Ok(Ok(EngineResponse::Counters(counters))) => Some(counters.into_iter().collect()),
             _ => None,
         }

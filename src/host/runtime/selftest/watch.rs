@@ -62,14 +62,14 @@ impl Watch {
     }
 
     fn follow(&mut self, worker: Worker) -> anyhow::Result<()> {
-        let (seen, Worker { orders, mut reports, listed }) = (Arc::clone(&self.seen), worker);
+        let (seen, Worker { commands, mut reports, listed }) = (Arc::clone(&self.seen), worker);
         std::thread::Builder::new().name("selftest".to_owned()).spawn(move || {
             while let Ok((number, source)) = reports.receive() {
                 note(&mut seen.lock().unwrap_or_else(PoisonError::into_inner), number, source);
             }
             drop(listed);
         })?;
-        self.workers.push(orders);
+        self.workers.push(commands);
         Ok(())
     }
 
@@ -91,8 +91,8 @@ pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
         Ok(capture) => capture,
         Err(error) => return starting.give_up(error),
     };
-    let Link { mut orders, mut reports } = starting.confine()?;
-    let closed = std::thread::Builder::new().spawn(move || orders.receive::<()>())?;
+    let Link { mut commands, mut reports } = starting.confine()?;
+    let closed = std::thread::Builder::new().spawn(move || commands.receive::<()>())?;
     while !closed.is_finished() {
         if let Some(question) = capture.next()?.and_then(|frame| question_in(&frame, &token)) {
             reports.send(&question)?;

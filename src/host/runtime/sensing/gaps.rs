@@ -89,7 +89,7 @@ impl Gaps {
 
 /// `None` if the engine service does not answer. A server without a network card has sent nothing.
 async fn sent_bytes(engines: &Client, vps: VpsId) -> Option<u64> {
-    let answer = timeout(ENGINE_TIMEOUT, engines.order(EngineRequest::Counters(vec![vps]))).await;
+    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::Counters(vec![vps]))).await;
     let Ok(Ok(EngineResponse::Counters(all))) = answer else { return None };
     all.first().map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
 }

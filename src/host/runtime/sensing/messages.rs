@@ -33,7 +33,7 @@ pub(super) struct Settings {
 
 /// From the host.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Order {
+pub(super) enum SensorCommand {
     Policy(Box<Policy>),
     Blocks(BlockUpdate),
     #[serde(rename = "Standing")]

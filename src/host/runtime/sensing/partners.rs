@@ -43,7 +43,7 @@ impl Partners {
 
     /// Reads the log's standings if that is due, and exempts their sources from feeds and country
     /// blocks. That includes the phones of other hosts' servers, which may come here at any time.
-    pub(crate) fn poll(&mut self, views: &ReadModels, orders: &FirewallHandle, now: Now) {
+    pub(crate) fn poll(&mut self, views: &ReadModels, firewall_handle: &FirewallHandle, now: Now) {
         self.removed = views.known_sources.removals(now.wall).map(|removal| removal.source).collect();
         if now.monotonic < self.next_poll {
             return;
@@ -68,7 +68,7 @@ impl Partners {
         welcome.dedup();
         if !welcome.is_empty() {
             self.registered.note(&welcome, now.wall);
-            orders.welcome(welcome);
+            firewall_handle.welcome(welcome);
         }
         self.known = known;
     }

@@ -20,7 +20,7 @@ use sensors::{Engine, Finding, LiveCapture, PcapFile, Policy};
 
 use super::guest_reports::HeldReports;
 use super::hep::{Complaints, Listener};
-use super::messages::{Counts, Order, Report, Settings};
+use super::messages::{Counts, SensorCommand, Report, Settings};
 use crate::panics;
 use crate::runtime::clocks::Clocks;
 use crate::runtime::firewall::enforced::BlockUpdate;
@@ -37,7 +37,7 @@ const FILTER_INTERVAL: Duration = Duration::from_secs(10);
 /// Frames between two checks of the clock under load.
 const FRAMES_AT_ONCE: u32 = 64;
 /// Orders that wait for the next packet at most; further ones wait in the host.
-const MAX_ORDERS: usize = 256;
+const MAX_COMMANDS: usize = 256;
 /// SIP messages that go to the host at once. More would hold up the next packet.
 const SIGNALS_AT_ONCE: usize = 32;
 
@@ -65,9 +65,9 @@ impl Watched {
 struct Sensor {
     engine: Engine,
     host: Sender,
-    orders: mpsc::Receiver<Order>,
+    commands: mpsc::Receiver<SensorCommand>,
     /// Cheap enough to read for each packet.
-    has_orders: Arc<AtomicBool>,
+    has_commands: Arc<AtomicBool>,
     clocks: Clocks,
     watched: Watched,
     /// No block changes what a capture file holds.
@@ -83,9 +83,9 @@ struct Sensor {
 
 impl Sensor {
     fn new(link: Link, settings: Settings) -> io::Result<Self> {
-        let Link { orders: from_host, reports: host } = link;
-        let ((queue, orders), has_orders) = (sync_channel(MAX_ORDERS), Arc::new(AtomicBool::new(false)));
-        let flag = Arc::clone(&has_orders);
+        let Link { commands: from_host, reports: host } = link;
+        let ((queue, commands), has_commands) = (sync_channel(MAX_COMMANDS), Arc::new(AtomicBool::new(false)));
+        let flag = Arc::clone(&has_commands);
         std::thread::Builder::new()
             .name("orders".to_owned())
             .spawn(move || take(from_host, &queue, &flag))?;
@@ -97,8 +97,8 @@ impl Sensor {
             is_playback: false,
             engine,
             host,
-            orders,
-            has_orders,
+            commands,
+            has_commands,
             clocks: Clocks::start_at(settings.now),
             findings: Vec::new(),
             guest_reports: HeldReports::default(),
@@ -112,7 +112,7 @@ impl Sensor {
 
     /// Gives the engine one packet, and reports what it finds.
     fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
-        self.follow_orders();
+        self.follow_commands();
         self.analyse(packet)
     }
 
@@ -144,17 +144,17 @@ impl Sensor {
         self.report_findings()
     }
 
-    fn follow_orders(&mut self) {
-        if !self.has_orders.load(Ordering::Relaxed) || !self.has_orders.swap(false, Ordering::Acquire) {
+    fn follow_commands(&mut self) {
+        if !self.has_commands.load(Ordering::Relaxed) || !self.has_commands.swap(false, Ordering::Acquire) {
             return;
         }
-        for order in self.orders.try_iter() {
-            match order {
-                Order::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
-                Order::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
-                Order::KnownSource(news) => news.apply(&mut self.engine, self.clocks.now().wall),
-                Order::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
-                Order::Policy(policy) => {
+        for command in self.commands.try_iter() {
+            match command {
+                SensorCommand::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
+                SensorCommand::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
+                SensorCommand::KnownSource(news) => news.apply(&mut self.engine, self.clocks.now().wall),
+                SensorCommand::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
+                SensorCommand::Policy(policy) => {
                     self.watched = Watched::of(&policy);
                     self.engine.set_policy(*policy);
                 }
@@ -168,7 +168,7 @@ impl Sensor {
 
     /// Work between packets: orders, and every half second strikes and counters.
     fn housekeeping(&mut self) -> io::Result<Due> {
-        self.follow_orders();
+        self.follow_commands();
         let now = self.clocks.now();
         if now.monotonic < self.next_report {
             self.report_signals(SIGNALS_AT_ONCE)?;
@@ -231,9 +231,9 @@ impl Sensor {
 
 /// Queues the host's orders, and ends the process when the host closes the channel: the main thread
 /// may be waiting for a FIFO.
-fn take(mut host: Receiver, queue: &mpsc::SyncSender<Order>, has_orders: &AtomicBool) {
-    while host.receive().is_ok_and(|order| queue.send(order).is_ok()) {
-        has_orders.store(true, Ordering::Release);
+fn take(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_commands: &AtomicBool) {
+    while host.receive().is_ok_and(|command| queue.send(command).is_ok()) {
+        has_commands.store(true, Ordering::Release);
     }
     std::process::exit(0);
 }

@@ -24,7 +24,7 @@ use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::bridges::{self, BridgeSensor};
 use super::guest_reports::GuestReport;
-use super::messages::{Counts, Order, Report, Settings};
+use super::messages::{Counts, SensorCommand, Report, Settings};
 use super::sensor::SensorState;
 use super::known_sources::{Exchange, News, Reader};
 use crate::runtime::firewall::commands::{FirewallHandle, ProvisionalAtSystem};
@@ -242,9 +242,9 @@ impl Relay {
             key: self.key.clone(),
             file: self.file.clone(),
         };
-        let Worker { orders, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
+        let Worker { commands, reports, .. } = &mut workers.start(&self.job, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
-        let (orders, has_ended) = (&Mutex::new(orders), &AtomicBool::new(false));
+        let (commands, has_ended) = (&Mutex::new(commands), &AtomicBool::new(false));
         let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
@@ -252,10 +252,10 @@ impl Relay {
                 number = newer;
                 Some(own(policy))
             };
-            let inform = || inform(orders, subscriber, news, policy, has_ended);
+            let inform = || inform(commands, subscriber, news, policy, has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
             if let Some(waiting) = guest_reports {
-                let forward = move || forward_guest_reports(orders, &waiting, has_ended);
+                let forward = move || forward_guest_reports(commands, &waiting, has_ended);
                 let thread = std::thread::Builder::new().name("guest reports".to_owned());
                 if let Err(error) = thread.spawn_scoped(threads, forward) {
                     tracing::error!(%error, "cannot give the sensor the reports of virtual servers");
@@ -426,7 +426,7 @@ impl Relay {
 
 /// Sends a sensor the blocks, the standings and the policies that are new, until it has ended.
 fn inform(
-    orders: &Mutex<&mut Sender>,
+    commands: &Mutex<&mut Sender>,
     subscriber: &mut Subscriber,
     mut news: impl FnMut() -> News,
     mut policy: impl FnMut() -> Option<Policy>,
@@ -434,13 +434,13 @@ fn inform(
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
         if let Some(update) = subscriber.next(POLICY_INTERVAL) {
-            lock(orders).send(&Order::Blocks(update))?;
+            lock(commands).send(&SensorCommand::Blocks(update))?;
         }
         if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
-            lock(orders).send(&Order::KnownSource(news))?;
+            lock(commands).send(&SensorCommand::KnownSource(news))?;
         }
         if let Some(policy) = policy() {
-            lock(orders).send(&Order::Policy(Box::new(policy)))?;
+            lock(commands).send(&SensorCommand::Policy(Box::new(policy)))?;
         }
     }
     Ok(())
@@ -448,13 +448,13 @@ fn inform(
 
 /// Sends a sensor the reports of virtual servers as they arrive, until the sensor has ended.
 fn forward_guest_reports(
-    orders: &Mutex<&mut Sender>,
+    commands: &Mutex<&mut Sender>,
     waiting: &Receiver<GuestReport>,
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !has_ended.load(Ordering::Relaxed) {
         if let Ok(report) = waiting.recv_timeout(POLICY_INTERVAL) {
-            lock(orders).send(&Order::GuestReport(report))?;
+            lock(commands).send(&SensorCommand::GuestReport(report))?;
         }
     }
     Ok(())

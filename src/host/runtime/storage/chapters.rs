@@ -88,7 +88,7 @@ pub(crate) fn start(
 
 /// Carries out jobs until all senders are gone. A failed job is repeated later, behind waiting
 /// ones: on a full disk an erasure must come before a seal that needs the space.
-fn work_off<T, E>(orders: &Receiver<T>, again: Duration, mut carry_out: impl FnMut(&T) -> Result<(), E>) {
+fn work_off<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut(&T) -> Result<(), E>) {
     let mut failed = VecDeque::new();
     loop {
         let next = match failed.is_empty() {
@@ -100,7 +100,7 @@ fn work_off<T, E>(orders: &Receiver<T>, again: Duration, mut carry_out: impl FnM
             Err(RecvTimeoutError::Timeout) => failed.pop_front(),
             Err(RecvTimeoutError::Disconnected) => return,
         };
-        failed.extend(order.filter(|order| carry_out(order).is_err()));
+        failed.extend(order.filter(|order| execute(order).is_err()));
     }
 }
 

@@ -80,8 +80,8 @@ pub(crate) struct CommandReceiver(Receiver<Command>);
 /// The two ends of the thread's queue. The thread ends when all senders are gone; an unfinished
 /// checkpoint is not needed.
 pub(crate) fn channel() -> (CommandReceiver, CheckpointHandle) {
-    let (sender, orders) = std::sync::mpsc::channel();
-    (CommandReceiver(orders), CheckpointHandle(sender))
+    let (sender, commands) = std::sync::mpsc::channel();
+    (CommandReceiver(commands), CheckpointHandle(sender))
 }
 
 /// What the thread starts with.
@@ -102,7 +102,7 @@ struct CheckpointWorker {
 
 /// Starts the thread.
 pub(crate) fn start(
-    CommandReceiver(orders): CommandReceiver,
+    CommandReceiver(commands): CommandReceiver,
     checkpoint_setup: CheckpointSetup,
 ) -> std::io::Result<()> {
     let CheckpointSetup { checkpoints, saved, host, durable } = checkpoint_setup;
@@ -112,7 +112,7 @@ pub(crate) fn start(
     let writer = CheckpointWorker { checkpoints, history, host, durable, saved };
     let run = move || {
         system::lower_priority();
-        writer.run(&orders);
+        writer.run(&commands);
     };
     std::thread::Builder::new().name("checkpoints".to_owned()).spawn(run)?;
     Ok(())
@@ -123,11 +123,11 @@ fn frame(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
 }
 
 impl CheckpointWorker {
-    fn run(mut self, orders: &Receiver<Command>) {
+    fn run(mut self, commands: &Receiver<Command>) {
         let (mut rested, mut next) = (Instant::now(), Instant::now() + SECONDS);
         loop {
-            match orders.recv_timeout(self.pause()) {
-                Ok(Command::Rebuild) => self.rebuild(orders),
+            match commands.recv_timeout(self.pause()) {
+                Ok(Command::Rebuild) => self.rebuild(commands),
                 Ok(Command::Answer(_)) => {} // Too late: the rebuild has failed.
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {}
@@ -198,8 +198,8 @@ impl CheckpointWorker {
 
     /// Rebuilds the projections from the newest saved state on, puts them in use, and compares them
     /// with the old ones.
-    fn rebuild(&mut self, orders: &Receiver<Command>) {
-        let result = self.replace(orders);
+    fn rebuild(&mut self, commands: &Receiver<Command>) {
+        let result = self.replace(commands);
         let mut frame = frame(&self.host.state);
         let number = frame.rebuilds;
         frame.rebuild = None;
@@ -223,7 +223,7 @@ impl CheckpointWorker {
     }
 
     /// Returns the entry at which the new projections took over, and the old ones that differed.
-    fn replace(&mut self, orders: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
+    fn replace(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report = |index| frame(&host.state).rebuild = Some(index);
         let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
@@ -234,7 +234,7 @@ impl CheckpointWorker {
             self.fold(&mut green, self.applied(), report).context("fold the log's tail")?;
             let offered = self.host.inbox.offer(Input::Folded(green));
             offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
-            match answer(orders)? {
+            match answer(commands)? {
                 Handover::Taken { index, old } => {
                     self.fold(&mut copy, index, report).context("fold the log's tail")?;
                     let differed = compare(index, &old, &copy);
@@ -247,11 +247,11 @@ impl CheckpointWorker {
     }
 }
 
-fn answer(orders: &Receiver<Command>) -> anyhow::Result<Handover> {
+fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
     let waits_until = Instant::now() + ANSWER_WITHIN;
     loop {
         let left = waits_until.saturating_duration_since(Instant::now());
-        match orders.recv_timeout(left).context("this host's driver does not answer")? {
+        match commands.recv_timeout(left).context("this host's driver does not answer")? {
             Command::Answer(handover) => return Ok(handover),
             Command::Rebuild => {} // A rebuild runs already.
         }

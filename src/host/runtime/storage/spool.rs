@@ -29,9 +29,9 @@ const GROUP: usize = 4_096;
 const INBOX_PAUSE: Duration = Duration::from_millis(5);
 
 /// Sends commands to the thread, which ends when this is dropped.
-pub(crate) struct SpoolOrders(Sender<SpoolOrder>);
+pub(crate) struct SpoolHandle(Sender<SpoolOrder>);
 
-impl SpoolOrders {
+impl SpoolHandle {
     /// Makes a record durable.
     pub(crate) fn append(&self, record: SpoolRecord) {
         self.send(SpoolOrder::Append(record));
@@ -59,11 +59,11 @@ impl SpoolOrders {
 }
 
 /// Starts the thread.
-pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolOrders> {
+pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolHandle> {
     let (sender, orders) = channel();
     let worker = SpoolWorker::new(spool);
     std::thread::Builder::new().name("spool".to_owned()).spawn(move || run(worker, &inbox, &orders))?;
-    Ok(SpoolOrders(sender))
+    Ok(SpoolHandle(sender))
 }
 
 fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {

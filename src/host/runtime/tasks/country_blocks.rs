@@ -18,7 +18,7 @@ const COUNT_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
-    orders: FirewallHandle,
+    firewall_handle: FirewallHandle,
     known: GeoInputs,
     /// The countries that partitions name, and the database from which their networks are.
     of_partitions: (Named, Option<FileDigest>),
@@ -42,12 +42,12 @@ struct GeoInputs {
 }
 
 impl CountryBlocks {
-    pub(crate) fn new(host: Arc<HostHandle>, geo: Geo, orders: FirewallHandle) -> Self {
+    pub(crate) fn new(host: Arc<HostHandle>, geo: Geo, firewall_handle: FirewallHandle) -> Self {
         // A new firewall blocks no country.
         let known = GeoInputs { protection: GeoProtection::default(), database: None };
         Self {
             lookup: Arc::new(Lookup { geo, host }),
-            orders,
+            firewall_handle,
             known,
             of_partitions: Default::default(),
             next_count: Duration::ZERO,
@@ -64,9 +64,9 @@ impl BackgroundTask for CountryBlocks {
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
         let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
         if is_new {
-            let (lookup, orders) = (Arc::clone(&self.lookup), self.orders.clone());
+            let (lookup, firewall_handle) = (Arc::clone(&self.lookup), self.firewall_handle.clone());
             let protection = inputs.protection.clone();
-            let moved = tokio::task::spawn_blocking(move || orders.countries(lookup.networks(&protection)));
+            let moved = tokio::task::spawn_blocking(move || firewall_handle.countries(lookup.networks(&protection)));
             if moved.await.is_err() {
                 return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
@@ -75,9 +75,9 @@ impl BackgroundTask for CountryBlocks {
         let database = inputs.database.filter(|_| !named.is_empty());
         let wanted = (named, database);
         if wanted != self.of_partitions {
-            let (lookup, orders, named) = (Arc::clone(&self.lookup), self.orders.clone(), wanted.0.clone());
+            let (lookup, firewall_handle, named) = (Arc::clone(&self.lookup), self.firewall_handle.clone(), wanted.0.clone());
             let moved =
-                tokio::task::spawn_blocking(move || orders.partition_countries(lookup.networks_of(named)));
+                tokio::task::spawn_blocking(move || firewall_handle.partition_countries(lookup.networks_of(named)));
             if moved.await.is_err() {
                 return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }

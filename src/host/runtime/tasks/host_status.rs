@@ -29,7 +29,7 @@ pub(crate) struct StatusReporter {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) firewall: Arc<FirewallStatus>,
-    pub(crate) orders: FirewallHandle,
+    pub(crate) firewall_handle: FirewallHandle,
     /// Where this host's packets come from, for people.
     pub(crate) source: String,
     /// Where telephone systems report.
@@ -49,7 +49,7 @@ impl BackgroundTask for StatusReporter {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
         let spared = self.spared.now(self.signed_in.now());
         let is_new = *self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner) != spared;
-        if is_new && self.orders.spare(networks(&spared)) {
+        if is_new && self.firewall_handle.spare(networks(&spared)) {
             *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared;
             self.host.wake_tasks();
         }

@@ -30,7 +30,7 @@ const MAX_ALLOWED: usize = 16_384;
 pub(crate) struct SensorPolicy {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) sensors: Arc<sensor::SensorState>,
-    pub(crate) orders: FirewallHandle,
+    pub(crate) firewall_handle: FirewallHandle,
     pub(crate) known_sources: Partners,
     /// Every address of the configured hosts.
     pub(crate) own: Vec<IpAddr>,
@@ -77,7 +77,7 @@ impl BackgroundTask for SensorPolicy {
         let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
-            self.known_sources.poll(&views, &self.orders, self.host.clocks.now());
+            self.known_sources.poll(&views, &self.firewall_handle, self.host.clocks.now());
             if self.servers.revision != views.compute.revision() {
                 let hosts: Vec<IpAddr> =
                     views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();

@@ -37,7 +37,7 @@ pub(crate) struct Starting {
 
 /// A worker's end of the channel.
 pub(crate) struct Link {
-    pub(crate) orders: Receiver,
+    pub(crate) commands: Receiver,
     pub(crate) reports: Sender,
 }
 
@@ -81,9 +81,9 @@ impl Starting {
     pub(crate) fn begin<T: DeserializeOwned>(job: &Job) -> anyhow::Result<(Self, T)> {
         let socket = begin(job.name())?;
         let (_, file) = channel::receive_file(&socket)?;
-        let mut orders = Receiver::of_host(socket.try_clone()?);
-        let (settings, channel) = (orders.receive()?, socket.as_raw_fd());
-        let host = Link { orders, reports: Sender::new(socket) };
+        let mut commands = Receiver::of_host(socket.try_clone()?);
+        let (settings, channel) = (commands.receive()?, socket.as_raw_fd());
+        let host = Link { commands, reports: Sender::new(socket) };
         Ok((Self { job: job.clone(), channel, host, file }, settings))
     }
 

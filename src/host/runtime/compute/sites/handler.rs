@@ -352,7 +352,7 @@ impl SiteHandler {
         if bytes == 0
             && !is_kept
             && let EngineResponse::Bytes(whole) =
-                self.engines.client.order(EngineRequest::Measure { vps, pool, point }).await?
+                self.engines.client.execute(EngineRequest::Measure { vps, pool, point }).await?
         {
             bytes = whole;
         }
