@@ -41,7 +41,7 @@ struct Freezer {
     frozen: &'static str,
     thawed: &'static str,
     /// A file, and the text that it contains once every process is frozen.
-    proof: (PathBuf, &'static str),
+    frozen_state: (PathBuf, &'static str),
 }
 
 /// The cgroup file and the value that limit CPU time. Both cgroup versions count microseconds per
@@ -87,11 +87,11 @@ impl<'a> Cgroups<'a> {
 
     fn freezer(&self) -> Option<Freezer> {
         if let Some(folder) = self.folder("") {
-            let (switch, proof) = (folder.join("cgroup.freeze"), (folder.join("cgroup.events"), "frozen 1"));
-            return Some(Freezer { switch, frozen: "1", thawed: "0", proof });
+            let (switch, frozen_state) = (folder.join("cgroup.freeze"), (folder.join("cgroup.events"), "frozen 1"));
+            return Some(Freezer { switch, frozen: "1", thawed: "0", frozen_state });
         }
         let switch = self.folder("freezer")?.join("freezer.state");
-        Some(Freezer { proof: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
+        Some(Freezer { frozen_state: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
     }
 
     /// The file of each cgroup version that shows a freeze. The paths hold while the monitor runs.
@@ -124,8 +124,8 @@ impl<'a> Cgroups<'a> {
                 // `wait` closes the shell's stdin first, which triggers the thaw.
                 let _thawed = thawer.wait();
             });
-            let (file, proof) = &freezer.proof;
-            let is_frozen = || fs::read_to_string(file).ok().is_none_or(|text| text.contains(proof));
+            let (file, frozen_state) = &freezer.frozen_state;
+            let is_frozen = || fs::read_to_string(file).ok().is_none_or(|text| text.contains(frozen_state));
             if !(is_asked && wait_for(MAX_FREEZE_TIME, is_frozen)) {
                 tracing::warn!("could not freeze a container in 10 s; its snapshot is crash-consistent");
             }

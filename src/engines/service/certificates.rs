@@ -23,7 +23,7 @@ use crate::records::held;
 /// A hook waits until the name servers have its record.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a proof stays up for a host that never ends its session.
-const MAX_PROOF_TIME: Duration = Responder::LONGEST;
+const MAX_CHALLENGE_TIME: Duration = Responder::LONGEST;
 const MAX_ANSWERS: usize = Reachability::MAX_NAMES;
 const MAX_ANSWER_BYTES: usize = 512;
 
@@ -38,12 +38,12 @@ impl Service {
     ) -> Result<(), Problem> {
         match request {
             CertificateSession::Key => send_key(session),
-            CertificateSession::Http(vps, answers) => self.prove_by_http(vps, answers, session),
+            CertificateSession::Http(vps, answers) => self.answer_http_challenges(vps, answers, session),
             CertificateSession::Dns { hook, name, value } => {
                 session.accept()?;
                 let set = self.run_dns_hook(&hook, "present", &name, &value);
                 if set.is_ok() && session.send(Frame::End).is_ok() {
-                    session.wait_for_cut(MAX_PROOF_TIME);
+                    session.wait_for_cut(MAX_CHALLENGE_TIME);
                 }
                 // A hook that has failed may have set the record all the same.
                 if let Err(problem) = self.run_dns_hook(&hook, "cleanup", &name, &value)
@@ -56,7 +56,7 @@ impl Service {
         }
     }
 
-    fn prove_by_http(
+    fn answer_http_challenges(
         &self,
         vps: Option<VpsId>,
         answers: Vec<String>,
@@ -92,7 +92,7 @@ impl Service {
         let outcome = session.accept();
         while outcome.is_ok()
             && !session.wait_for_cut(Responder::TICK)
-            && began.elapsed() < MAX_PROOF_TIME
+            && began.elapsed() < MAX_CHALLENGE_TIME
             && is_running()
         {
             responder.answer();

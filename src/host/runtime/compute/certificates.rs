@@ -4,7 +4,7 @@
 pub(crate) mod console;
 pub(crate) mod guests;
 pub(crate) mod orders;
-mod proofs;
+mod challenges;
 pub(crate) mod revocations;
 pub(crate) mod windows;
 

@@ -12,7 +12,7 @@ use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIss
 use projections::decide::{CertificateCommand, ComputeCommand, Vps, foreign_name_text};
 use tokio::time::timeout;
 
-use super::proofs::{ChallengeTargets, Proofs};
+use super::challenges::{ChallengeTargets, Challenges};
 use super::{CERTIFICATE, one_line};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
@@ -72,10 +72,10 @@ impl CertificateOrderTask {
     }
 
     async fn attempt(&self, due: Due) -> CertificateCommand {
-        let (authority, mut proofs) =
-            (self.0.authority(&due.account.settings), Proofs::new(&self.0, &due.targets));
-        let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut proofs)).await;
-        let (at, hook_problem) = (self.0.host.clocks.now().wall, proofs.end());
+        let (authority, mut challenges) =
+            (self.0.authority(&due.account.settings), Challenges::new(&self.0, &due.targets));
+        let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut challenges)).await;
+        let (at, hook_problem) = (self.0.host.clocks.now().wall, challenges.end());
         match result.context("the order takes too long").flatten() {
             Ok(issued) => CertificateCommand::Issued(issued),
             Err(error) => {
@@ -104,7 +104,7 @@ impl CertificateOrderTask {
         &self,
         due: &Due,
         authority: &Authority,
-        proofs: &mut Proofs<'_>,
+        challenges: &mut Challenges<'_>,
     ) -> anyhow::Result<CertificateIssued> {
         let (engines, Due { account: AcmeSet { settings, key }, server, names, targets, .. }) = (&self.0, due);
         if let Some(name) = &due.foreign_name {
@@ -123,7 +123,7 @@ impl CertificateOrderTask {
             )
             .await?;
         let mut order = authority.order(&account_key, names, former.as_deref()).await?;
-        let in_dns = proofs.present(&order.challenges, settings.dns_hook.as_deref()).await?;
+        let in_dns = challenges.present(&order.challenges, settings.dns_hook.as_deref()).await?;
         order.validate(&in_dns).await?;
         let issued = order.finish(&key).await?;
         ensure!(

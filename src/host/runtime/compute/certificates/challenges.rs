@@ -50,14 +50,14 @@ impl ChallengeTargets {
 }
 
 /// A proof lasts as long as its session, so a leader that dies leaves no rule and no record.
-pub(super) struct Proofs<'a> {
+pub(super) struct Challenges<'a> {
     engines: &'a EngineHost,
     targets: &'a ChallengeTargets,
     sessions: Vec<GuestSession>,
     hook_problem: Option<String>,
 }
 
-impl<'a> Proofs<'a> {
+impl<'a> Challenges<'a> {
     pub(super) const fn new(engines: &'a EngineHost, targets: &'a ChallengeTargets) -> Self {
         Self { engines, targets, sessions: Vec::new(), hook_problem: None }
     }
