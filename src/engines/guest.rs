@@ -3,7 +3,7 @@
 
 mod config_files;
 mod first_boot;
-mod fitting;
+mod adaptation;
 mod host_keys;
 mod hosts;
 mod identity;
@@ -20,7 +20,7 @@ use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
 use self::config_files::{ConfigFiles, Entry};
-pub(crate) use self::fitting::{PROXMOX_SETTINGS, adapted_files, fit_machine, list_adapted_files};
+pub(crate) use self::adaptation::{PROXMOX_SETTINGS, adapted_files, adapt_machine, list_adapted_files};
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 pub(crate) use self::network::NETWORKD_FILE;
@@ -63,7 +63,7 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
 }
 
 fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
-    if let Err(error) = fitting::fit_image(files) {
+    if let Err(error) = adaptation::adapt_image(files) {
         tracing::warn!(%error, "a new server keeps files that do not suit a container");
     }
     hosts::remove_added_lines(files).failed_to("write /etc/hosts")?;

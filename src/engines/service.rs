@@ -23,7 +23,7 @@ mod fences;
 mod fencing;
 mod files;
 mod filters;
-mod fitness;
+mod preflight;
 mod floods;
 mod gauges;
 mod health;

@@ -161,13 +161,13 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
 }
 
 /// The value of an ACL's attribute, and the rules that it lacks since they fit nobody.
-pub(super) struct FittedAcl {
+pub(super) struct AdaptedAcl {
     pub(super) value: Vec<u8>,
     /// Each as a clause, such as `its ACL has the rule 'user:70000:r--', which fits no account`.
     pub(super) lost_rules: Vec<String>,
 }
 
-impl FittedAcl {
+impl AdaptedAcl {
     /// Takes an ACL such as `user::rwx,group:adm:r-x,…`.
     pub(super) fn of_text(text: &str, names: &AclNames) -> Self {
         let mut rules = Vec::new();
@@ -191,9 +191,9 @@ impl FittedAcl {
     pub(super) fn of_value(value: Vec<u8>, names: &AclNames) -> Self {
         let attribute = [(ACCESS_ACL.to_owned(), value)];
         let text = acls_as_text(&attribute).pop().map(|(_, text)| text).unwrap_or_default();
-        let fitted = Self::of_text(&text, names);
+        let adapted = Self::of_text(&text, names);
         let [(_, value)] = attribute;
-        if fitted.lost_rules.is_empty() { Self { value, ..fitted } } else { fitted }
+        if adapted.lost_rules.is_empty() { Self { value, ..adapted } } else { adapted }
     }
 
     /// The bits of a mode that the ACL gives to the file's own group.
@@ -244,7 +244,7 @@ mod tests {
     const RULES: &str =
         "user::rw-,user:anna:r--,user:70000:rw-,user:33:r--,group::r--,group:adm:r--,mask::rw-,other::---";
 
-    fn named_rules(acl: &FittedAcl) -> String {
+    fn named_rules(acl: &AdaptedAcl) -> String {
         let (_, text) = acls_as_text(&[(ACCESS_ACL.to_owned(), acl.value.clone())]).remove(0);
         Vec::from_iter(text.lines().filter(|rule| !rule.contains("::"))).join(",")
     }
@@ -253,11 +253,11 @@ mod tests {
     fn a_name_of_the_proxmox_host_gives_no_right_to_its_namesake_in_the_container() {
         let table =
             |path: &str| if path == "etc/passwd" { "anna:x:1001:1::/:" } else { "adm:x:9:" }.to_owned();
-        let own = FittedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
+        let own = AdaptedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
         assert_eq!(named_rules(&own), "user:33:r--,user:1001:r--,group:9:r--");
         assert_eq!(own.lost_rules, ["its ACL has the rule 'user:70000:rw-', whose id no container has"]);
 
-        let dumped = FittedAcl::of_text(RULES, &AclNames::ProxmoxHost);
+        let dumped = AdaptedAcl::of_text(RULES, &AclNames::ProxmoxHost);
         assert_eq!(named_rules(&dumped), "user:33:r--,group:4:r--");
         assert_eq!((dumped.lost_rules.len(), dumped.group_bits()), (2, 0o040));
     }
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn an_attribute_loses_only_the_rules_whose_ids_no_container_has() {
         let value = acl_of(vec![(TAG_OWNER, u32::MAX, 6), (TAG_NAMED_USER, 7, 4), (TAG_NAMED_GROUP, IDS, 4)]);
-        let fitted = FittedAcl::of_value(value, &AclNames::ProxmoxHost);
-        assert_eq!((named_rules(&fitted).as_str(), fitted.lost_rules.len()), ("user:7:r--", 1));
+        let adapted = AdaptedAcl::of_value(value, &AclNames::ProxmoxHost);
+        assert_eq!((named_rules(&adapted).as_str(), adapted.lost_rules.len()), ("user:7:r--", 1));
     }
 }

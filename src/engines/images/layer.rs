@@ -14,7 +14,7 @@ use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, mkn
 use rustix::io::Errno;
 
 use super::acl_names::AclNames;
-use super::attributes::{ACCESS_ACL, FittedAcl};
+use super::attributes::{ACCESS_ACL, AdaptedAcl};
 use super::findings::Findings;
 use super::room::Room;
 use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
@@ -170,8 +170,8 @@ impl<'a> Unpacker<'a> {
         for (path, name, acl) in std::mem::take(&mut self.acls) {
             self.context.check()?;
             let acl = match acl {
-                Acl::Text(text) => FittedAcl::of_text(&text, &names),
-                Acl::Attribute(value) => FittedAcl::of_value(value, &names),
+                Acl::Text(text) => AdaptedAcl::of_text(&text, &names),
+                Acl::Attribute(value) => AdaptedAcl::of_value(value, &names),
             };
             self.set_acl(&path, &name, &acl).map_err(|error| entry_problem(&path, error))?;
         }
@@ -390,7 +390,7 @@ impl<'a> Unpacker<'a> {
         Ok(false)
     }
 
-    fn set_acl(&mut self, path: &Path, name: &str, acl: &FittedAcl) -> io::Result<()> {
+    fn set_acl(&mut self, path: &Path, name: &str, acl: &AdaptedAcl) -> io::Result<()> {
         for rule in &acl.lost_rules {
             self.note(path, rule.clone(), "it comes without that rule");
         }

@@ -118,7 +118,7 @@ impl Staged {
         let root = Root::open(&rootfs)?;
         finish_volume(volume, &root, &forms::prepare_system(&root)?)?;
         guest::list_adapted_files(volume, adapted)?;
-        guest::fit_machine(volume)
+        guest::adapt_machine(volume)
     }
 }
 

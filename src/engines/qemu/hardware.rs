@@ -206,7 +206,7 @@ struct Offer {
 
 /// Refuses a machine that could not go on here.
 pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
-    misfit(hardware, &offer(Accelerator::of(&hardware.definition)?, context)?)
+    incompatibility(hardware, &offer(Accelerator::of(&hardware.definition)?, context)?)
         .map_or(Ok(()), |why| Err(invalid(why)))
 }
 
@@ -241,7 +241,7 @@ fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Probl
     })
 }
 
-fn misfit(hardware: &Hardware, offer: &Offer) -> Option<String> {
+fn incompatibility(hardware: &Hardware, offer: &Offer) -> Option<String> {
     let ((major, minor), (own_major, own_minor)) = (hardware.version, offer.version);
     let kind = |is_emulated| if is_emulated { "under emulation" } else { "with KVM" };
     let lacking = hardware.features.iter().filter(|name| offer.processor.lacks.contains(name));

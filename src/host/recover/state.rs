@@ -57,7 +57,7 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity))?;
     let Past { mut model, members, .. } = Past::fold(&config.data, &wal.reader())?;
     check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
-    let left_out = fit(&mut state.events, config, &model).map_err(refused)?;
+    let left_out = adapt_to_host(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
 
     let (previous, saved_at) = (state.cluster, state.saved_at);
@@ -142,7 +142,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
 }
 
 /// Fits the events to this host. Returns the jobs that are left out, each with its site.
-fn fit(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
+fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
     let pools = model.compute().host(config.host).map_or(&[][..], |own| &own.capabilities.pools);
     let (mut left_out, mut homeless) = (Vec::new(), None);
     events.retain_mut(|recorded| match state::fit(&mut recorded.event, config.host, pools) {

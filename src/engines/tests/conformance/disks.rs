@@ -9,7 +9,7 @@ use engine_protocol::session::{Exec, Frame, SessionRequest};
 use engine_protocol::{ExitCause, EngineRequest, EngineResponse, GuestSetup, PauseReason, RunConfig, Running};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::fitness::check;
+use crate::preflight::check;
 use crate::host::{Host, fence, image, make, require_root, output_of, point, running, vps, wait_until};
 use crate::machines::disk_of;
 use crate::session::script;

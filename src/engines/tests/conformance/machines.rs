@@ -11,7 +11,7 @@ use log_format::event::{
     Virtualization, VpsOption,
 };
 
-use crate::fitness::check;
+use crate::preflight::check;
 use crate::host::{
     Host, WORKSPACE, fence, image, mac, make, make_template, require_root, not_run, output_of, point, running,
     vps, wait_until,

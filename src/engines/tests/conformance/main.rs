@@ -15,7 +15,7 @@ mod commands;
 mod containers;
 mod copies;
 mod disks;
-mod fitness;
+mod preflight;
 mod frames;
 mod guard;
 mod guests;

@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use engine_protocol::{EngineRequest, EngineResponse, Isolation, NicConfig, RunConfig, Running};
 use log_format::event::{AddressFilter, Filtered, ProblemCode, StoreKind, VpsOption};
 
-use crate::fitness::check;
+use crate::preflight::check;
 use crate::host::{Host, fence, mac, make_template, require_root, output_of, running, vps, wait_until};
 
 /// Claims a foreign address at once, notes that it has booted, and reboots at `SIGTERM`.

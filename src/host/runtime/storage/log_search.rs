@@ -140,7 +140,7 @@ fn oldest<D: Disk>(
 ) -> anyhow::Result<Entries> {
     let upto = end.min(LogIndex::new(begin.get().saturating_add(MOST_READ - 1)));
     let mut found = Vec::new();
-    for entry in fitting(log, query, begin, upto) {
+    for entry in matching(log, query, begin, upto) {
         found.push(entry?);
         if found.len() == query.most {
             break;
@@ -168,7 +168,7 @@ fn newest<D: Disk>(
         let from = first.unwrap_or(part).max(begin).max(LogIndex::new(1));
         let room = query.most - found.len();
         let mut last = VecDeque::new();
-        for entry in fitting(log, query, from, upto) {
+        for entry in matching(log, query, from, upto) {
             if last.len() == room {
                 last.pop_front();
             }
@@ -182,7 +182,7 @@ fn newest<D: Disk>(
     Ok((found, Some(upto).filter(|upto| begin <= *upto && LogIndex::default() < *upto)))
 }
 
-fn fitting<'a, D: Disk>(
+fn matching<'a, D: Disk>(
     log: &'a StoredLog<'_, D>,
     query: &'a EntryQuery,
     from: LogIndex,

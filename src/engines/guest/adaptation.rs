@@ -36,7 +36,7 @@ const CLOUD_INIT_SWITCH: &str = "etc/cloud/cloud-init.disabled";
 const ODD_FILE_ERRORS: [ErrorKind; 3] =
     [ErrorKind::AlreadyExists, ErrorKind::IsADirectory, ErrorKind::NotADirectory];
 
-struct Fitting<'a> {
+struct Adaptation<'a> {
     files: &'a ConfigFiles,
     changes: Vec<String>,
     /// The changes beyond [`MAX_CHANGES`].
@@ -44,39 +44,39 @@ struct Fitting<'a> {
 }
 
 /// Fits the files of a new server from an image.
-pub(super) fn fit_image(files: &ConfigFiles) -> io::Result<()> {
-    let mut fitting = Fitting { files, changes: Vec::new(), unlisted: 0 };
-    fitting.fit()?;
-    fitting.finish().map(drop)
+pub(super) fn adapt_image(files: &ConfigFiles) -> io::Result<()> {
+    let mut adaptation = Adaptation { files, changes: Vec::new(), unlisted: 0 };
+    adaptation.adapt()?;
+    adaptation.finish().map(drop)
 }
 
 /// Fits the files of a machine that moves in. It keeps its identity, time zone and name servers.
-pub(crate) fn fit_machine(volume: &Path) -> Result<ImportResult, Problem> {
+pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
-    let mut fitting = Fitting { files: &managed.files, changes: Vec::new(), unlisted: 0 };
-    fitting.attempt("interfaces", names::keep).failed_to(ACTION)?;
-    let found = fitting.fit().failed_to(ACTION)?;
-    if fitting.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
-        fitting.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).failed_to(ACTION)?;
-        fitting.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
+    let mut adaptation = Adaptation { files: &managed.files, changes: Vec::new(), unlisted: 0 };
+    adaptation.attempt("interfaces", names::keep).failed_to(ACTION)?;
+    let found = adaptation.adapt().failed_to(ACTION)?;
+    if adaptation.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
+        adaptation.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).failed_to(ACTION)?;
+        adaptation.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
     }
     // Such a link leads to a file that a program wrote from the settings of the cards.
-    let is_link = matches!(fitting.files.entry(name_servers::FILE), Entry::Link(_));
-    let lacks_servers = is_link && fitting.files.read(name_servers::FILE).is_none();
+    let is_link = matches!(adaptation.files.entry(name_servers::FILE), Entry::Link(_));
+    let lacks_servers = is_link && adaptation.files.read(name_servers::FILE).is_none();
     let is_kept = lacks_servers && !found.name_servers.is_empty();
     if is_kept {
         let lines = found.name_servers.iter().map(|server| format!("nameserver {server}\n"));
         let search = (!found.domains.is_empty()).then(|| format!("search {}\n", found.domains.join(" ")));
         let text = lines.chain(search).collect();
-        fitting
+        adaptation
             .replace(name_servers::FILE, text, "was a link, and now has the name servers of the interfaces")
             .failed_to(ACTION)?;
     } else if lacks_servers {
-        fitting.note(name_servers::FILE, "was a link, and gets the name servers of the network");
+        adaptation.note(name_servers::FILE, "was a link, and gets the name servers of the network");
     }
     let arrival =
-        ImportResult { changes: fitting.finish().failed_to(ACTION)?, address: found.address, ..ImportResult::default() };
+        ImportResult { changes: adaptation.finish().failed_to(ACTION)?, address: found.address, ..ImportResult::default() };
     let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
     if lacks_servers && !is_kept {
         managed.allow_replacing(&[name_servers::FILE]);
@@ -98,23 +98,23 @@ fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult 
     }
 }
 
-impl Fitting<'_> {
-    fn fit(&mut self) -> io::Result<cards::Found> {
-        self.attempt("mounts", mounts::fit)?;
-        self.attempt("units", |fitting| {
-            if real_time::set_aside(fitting.files)? {
-                fitting.note(
+impl Adaptation<'_> {
+    fn adapt(&mut self) -> io::Result<cards::FoundSettings> {
+        self.attempt("mounts", mounts::adapt)?;
+        self.attempt("units", |adaptation| {
+            if real_time::set_aside(adaptation.files)? {
+                adaptation.note(
                     real_time::FILE,
                     "added, so that a service which asks for real-time scheduling starts",
                 );
             }
-            units::fit(fitting)
+            units::adapt(adaptation)
         })?;
         let former = FormerCard::parse_all(&self.files.read_text(card_names::GUEST_FILE));
         let primary = former.first().map(|card| card.name.as_str());
-        let found = self.attempt("interfaces", |fitting| cards::fit(fitting, primary))?;
-        let written = self.attempt("network managers", |fitting| {
-            network::keep_managers_off_cards(fitting.files, &former)
+        let found = self.attempt("interfaces", |adaptation| cards::adapt(adaptation, primary))?;
+        let written = self.attempt("network managers", |adaptation| {
+            network::keep_managers_off_cards(adaptation.files, &former)
         })?;
         written.iter().for_each(|path| self.note(path, "now leaves the interfaces to Palisade"));
         adapted::note_accounts(self);

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use log_format::event::Nic;
 
-use super::{ConfigFiles, Fitting, commented, unit_settings, words_of};
+use super::{ConfigFiles, Adaptation, commented, unit_settings, words_of};
 
 pub(super) const INTERFACES: &str = "etc/network/interfaces";
 const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
@@ -38,7 +38,7 @@ const PLACES: [(&str, &str, &str, Option<&str>); 7] = [
 
 /// What the settings of the cards say.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Found {
+pub(super) struct FoundSettings {
     /// The first IPv4 address.
     pub(super) address: Option<IpAddr>,
     pub(super) name_servers: Vec<IpAddr>,
@@ -60,28 +60,28 @@ fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<St
 }
 
 /// `primary` is the former name that the primary card keeps.
-pub(super) fn fit(fitting: &mut Fitting<'_>, primary: Option<&str>) -> io::Result<Found> {
-    let (files, mut found) = (fitting.files, Found::default());
+pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> io::Result<FoundSettings> {
+    let (files, mut found) = (adaptation.files, FoundSettings::default());
     for path in ifupdown_files(files) {
         let before = files.read_text(&path);
         found.read(&before);
-        let (text, changes) = fitted_interfaces(&before, primary);
+        let (text, changes) = adapted_interfaces(&before, primary);
         if !changes.is_empty() {
-            fitting.rewrite(&path, text)?;
-            changes.iter().for_each(|change| fitting.note(&path, change));
+            adaptation.rewrite(&path, text)?;
+            changes.iter().for_each(|change| adaptation.note(&path, change));
         }
     }
     for (folder, start, end, why) in PLACES {
         for path in files_in(files, folder, start, end) {
             found.read(&files.read_text(&path));
-            if let Some(why) = why.filter(|_| fitting.has_settings(&path)) {
-                fitting.set_aside(&path, why)?;
+            if let Some(why) = why.filter(|_| adaptation.has_settings(&path)) {
+                adaptation.set_aside(&path, why)?;
             }
         }
     }
     for path in PACKAGED_RULES.iter().flat_map(|folder| files.list(folder, |name| name.ends_with(".rules"))) {
         if files.read_text(&path).lines().any(renames_by_address) {
-            fitting.set_aside(&path, "the interfaces keep their names")?;
+            adaptation.set_aside(&path, "the interfaces keep their names")?;
         }
     }
     // systemd-networkd would wait for such an interface, which gets no card.
@@ -89,7 +89,7 @@ pub(super) fn fit(fitting: &mut Fitting<'_>, primary: Option<&str>) -> io::Resul
         if unit_settings(&files.read_text(&path))
             .any(|line| matches!(line, ("Kind", "bond" | "bridge" | "vlan")))
         {
-            fitting.set_aside(&path, "Palisade makes the interfaces")?;
+            adaptation.set_aside(&path, "Palisade makes the interfaces")?;
         }
     }
     Ok(found)
@@ -101,7 +101,7 @@ fn renames_by_address(line: &str) -> bool {
     rule.contains("{address}==") && rule.contains(",NAME=\"") && !rule.contains(",NAME=\"$")
 }
 
-impl Found {
+impl FoundSettings {
     /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
     pub(super) fn read(&mut self, text: &str) {
         // The indentation of netplan's key `nameservers`, while its block lasts.
@@ -137,44 +137,44 @@ impl Found {
 
 /// What becomes of an interface of ifupdown.
 #[derive(Clone, Copy, PartialEq)]
-enum Fate {
+enum Treatment {
     Kept,
     /// The container may have a card of this name, so its commands still run.
     Manual,
-    Gone,
+    Removed,
 }
 
-fn fate_of(name: &str, primary: Option<&str>) -> Fate {
+fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     let name = name.split('=').next().unwrap_or_default();
     // ifdown would take such a card for a VLAN of its own, and delete it.
     let is_like_vlan = name.contains('.') || name.starts_with("vlan");
     if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
-        Fate::Kept
+        Treatment::Kept
     } else if (primary == Some(name) && !is_like_vlan)
         || name.strip_prefix(Nic::PREFIX).is_some_and(|number| number.parse::<u8>().is_ok())
     {
-        Fate::Manual
+        Treatment::Manual
     } else {
-        Fate::Gone
+        Treatment::Removed
     }
 }
 
 /// The new text of a file of ifupdown, and its changes.
-fn fitted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String>) {
-    let (mut text, mut changes, mut fate) = (String::new(), Vec::new(), Fate::Kept);
+fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String>) {
+    let (mut text, mut changes, mut treatment) = (String::new(), Vec::new(), Treatment::Kept);
     for line in before.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
         let kept = format!("{line}\n");
         text.push_str(&match *words_of(line) {
             [] => kept,
             [start @ ("iface" | "mapping"), name, ref rest @ ..] => {
-                fate = if start == "iface" { fate_of(name, primary) } else { Fate::Gone };
-                match (fate, rest) {
-                    (Fate::Kept, _) | (Fate::Manual, [] | [_, "manual", ..]) => kept,
-                    (Fate::Manual, [family, ..]) => {
+                treatment = if start == "iface" { treatment_of(name, primary) } else { Treatment::Removed };
+                match (treatment, rest) {
+                    (Treatment::Kept, _) | (Treatment::Manual, [] | [_, "manual", ..]) => kept,
+                    (Treatment::Manual, [family, ..]) => {
                         changes.push(format!("Palisade sets the addresses of {name} ({family})"));
                         format!("{}iface {name} {family} manual\n", commented(line))
                     }
-                    (Fate::Gone, _) => {
+                    (Treatment::Removed, _) => {
                         changes.push(format!("set aside the interface {name}"));
                         commented(line)
                     }
@@ -183,7 +183,7 @@ fn fitted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String
             [start, ref names @ ..]
                 if start == "auto" || start == "rename" || start.starts_with("allow-") =>
             {
-                match fitted_list(start, names, primary) {
+                match adapted_list(start, names, primary) {
                     Some(lines) => {
                         changes.push(format!("set aside the line `{}`", line.trim()));
                         commented(line) + &lines
@@ -191,8 +191,8 @@ fn fitted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String
                     None => kept,
                 }
             }
-            [start, ..] if fate == Fate::Kept || start.starts_with("source") => kept,
-            [start, ..] if fate == Fate::Manual && (COMMANDS.contains(&start) || start == "mtu") => kept,
+            [start, ..] if treatment == Treatment::Kept || start.starts_with("source") => kept,
+            [start, ..] if treatment == Treatment::Manual && (COMMANDS.contains(&start) || start == "mtu") => kept,
             [start, ..] => {
                 if COMMANDS.contains(&start) {
                     changes.push(format!("NO LONGER RUNS `{}`", line.trim()));
@@ -207,9 +207,9 @@ fn fitted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<String
 }
 
 /// The lines that replace a list of interfaces such as `auto lo ens18`; `None` if it stays.
-fn fitted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
+fn adapted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
     let mut left = names.to_vec();
-    left.retain(|name| start != "rename" && fate_of(name, primary) != Fate::Gone);
+    left.retain(|name| start != "rename" && treatment_of(name, primary) != Treatment::Removed);
     // No card is ever plugged into a container, so its commands, such as a firewall's, would not run.
     let plugged = primary.filter(|name| start == "allow-hotplug" && left.contains(name));
     left.retain(|name| Some(*name) != plugged);
@@ -227,22 +227,22 @@ mod tests {
         let before = "auto lo ens18 eth0\r\niface lo inet loopback\n iface\teth0  inet static\n address 10.0.0.5/24\n\
                       up ip route \\\n add x\niface eth0:1 inet static\n address 10.0.0.6\niface ens18 inet dhcp\n\
                       pre-up nft -f a\nsource /x\n# iface eth1 inet dhcp\niface tap0 inet dhcp\n mtu 1400";
-        let (text, changes) = fitted_interfaces(before, None);
+        let (text, changes) = adapted_interfaces(before, None);
         let kept =
             Vec::from_iter(text.lines().map(|line| words_of(line).join(" ")).filter(|line| !line.is_empty()));
         let wanted = "auto lo eth0|iface lo inet loopback|iface eth0 inet manual|up ip route add x|source /x|\
                       iface tap0 inet dhcp|mtu 1400";
         assert_eq!(kept.join("|"), wanted);
         assert_eq!((changes.len(), changes[4].as_str()), (5, "NO LONGER RUNS `pre-up nft -f a`"));
-        assert_eq!(fitted_interfaces(&text, None), (text, Vec::new()));
+        assert_eq!(adapted_interfaces(&text, None), (text, Vec::new()));
     }
 
     #[test]
     fn a_card_that_keeps_its_name_runs_its_commands_at_the_boot_unless_ifdown_would_delete_it() {
         let settings = |name: &str| {
             let before = format!("allow-hotplug {name}\niface {name} inet dhcp\n pre-up nft -f a\n");
-            let (text, _) = fitted_interfaces(&before, Some(name));
-            assert_eq!(fitted_interfaces(&text, Some(name)), (text.clone(), Vec::new()));
+            let (text, _) = adapted_interfaces(&before, Some(name));
+            assert_eq!(adapted_interfaces(&text, Some(name)), (text.clone(), Vec::new()));
             Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty())).join("|")
         };
         assert_eq!(settings("ens18"), "auto ens18|iface ens18 inet manual| pre-up nft -f a");
@@ -258,10 +258,10 @@ mod tests {
             "[ipv4]\naddress1=10.0.0.5/24,10.0.0.1\ndns=10.0.0.53;\ndns-search=a.net;",
             "  nameservers:\n    addresses:\n    - 10.0.0.53\n    search: [a.net]\n  routes:\n  - to: 0.0.0.0/0\n  addresses:\n  - 10.0.0.5/24",
         ] {
-            let mut found = Found::default();
+            let mut found = FoundSettings::default();
             found.read(text);
             let (address, name_servers) = ("10.0.0.5".parse().ok(), vec![[10, 0, 0, 53].into()]);
-            assert_eq!(found, Found { address, name_servers, domains: vec!["a.net".to_owned()] }, "{text}");
+            assert_eq!(found, FoundSettings { address, name_servers, domains: vec!["a.net".to_owned()] }, "{text}");
         }
     }
 }

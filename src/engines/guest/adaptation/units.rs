@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use super::{Entry, Fitting, unit_settings};
+use super::{Entry, Adaptation, unit_settings};
 use crate::volume::systemd;
 
 /// The version of Debian 11, from which on the override for all services is enough.
@@ -17,8 +17,8 @@ const HEADING: &str = "# A container gets no real-time scheduling and no raised 
 /// The most units and overrides that are read.
 const MAX_FILES: usize = 8_192;
 
-pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
-    let files = fitting.files;
+pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
+    let files = adaptation.files;
     let version = files.read("sbin/init").and_then(|program| systemd::version_of(&program));
     if version.is_none_or(|version| FIRST_NEWER_SYSTEMD <= version) {
         return Ok(());
@@ -43,7 +43,7 @@ pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
     for (unit, lines) in overrides {
         let (path, lines) = (format!("etc/systemd/system/{unit}.d/{OVERRIDE_NAME}"), Vec::from_iter(lines));
         files.write(&path, &Entry::text(format!("{HEADING}{}\n", lines.join("\n"))), 0o644)?;
-        fitting.note(&path, &format!("sets real-time lines aside with {}", lines.join(" ")));
+        adaptation.note(&path, &format!("sets real-time lines aside with {}", lines.join(" ")));
     }
     Ok(())
 }

@@ -4,8 +4,8 @@ use std::io;
 
 use log_format::event::Nic;
 
-use super::cards::{self, Found};
-use super::{Entry, Fitting, PROXMOX_SETTINGS, unit_settings, words_of};
+use super::cards::{self, FoundSettings};
+use super::{Entry, Adaptation, PROXMOX_SETTINGS, unit_settings, words_of};
 use crate::card_names::{FormerCard, GUEST_FILE};
 
 const HEADING: &str =
@@ -33,8 +33,8 @@ struct Section {
 }
 
 /// Must come before the settings are set aside.
-pub(super) fn keep(fitting: &mut Fitting<'_>) -> io::Result<()> {
-    let files = fitting.files;
+pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
+    let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));
         lines +=
@@ -45,7 +45,7 @@ pub(super) fn keep(fitting: &mut Fitting<'_>) -> io::Result<()> {
     }
     let cards = FormerCard::parse_all(&files.read_text(GUEST_FILE));
     if let Some(primary) = cards.first().filter(|card| card.name != Nic::name_of(0)) {
-        fitting.note(GUEST_FILE, &format!("added, so that the interface keeps its name {}", primary.name));
+        adaptation.note(GUEST_FILE, &format!("added, so that the interface keeps its name {}", primary.name));
     }
     Ok(())
 }
@@ -72,7 +72,7 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
         };
         // An alias such as ens18:1 is a further address of its card.
         let name = name.split(':').next().unwrap_or_default();
-        let mut found = Found::default();
+        let mut found = FoundSettings::default();
         found.read(&text);
         match found.address {
             _ if has_line(&UNUSED_LINES) => {}

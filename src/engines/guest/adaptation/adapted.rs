@@ -6,7 +6,7 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::{ConfigFiles, Entry, Fitting, MAX_CHANGE_CHARACTERS};
+use super::{ConfigFiles, Entry, Adaptation, MAX_CHANGE_CHARACTERS};
 use crate::engine::IDS;
 use crate::problem::IoContext;
 
@@ -44,9 +44,9 @@ pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
 }
 
 /// Names the users and groups whose ids no process of a container can have.
-pub(super) fn note_accounts(fitting: &mut Fitting<'_>) {
+pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
     for table in ["etc/passwd", "etc/group"] {
-        let text = fitting.files.read_text(table);
+        let text = adaptation.files.read_text(table);
         let name_if_foreign = |line| {
             let mut fields = str::split(line, ':');
             let name = fields.next()?;
@@ -54,7 +54,7 @@ pub(super) fn note_accounts(fitting: &mut Fitting<'_>) {
         };
         let names = Vec::from_iter(text.lines().filter_map(name_if_foreign));
         if !names.is_empty() {
-            fitting
+            adaptation
                 .note(table, &format!("NO PROGRAM CAN RUN as {}; choose ids below {IDS}", names.join(", ")));
         }
     }

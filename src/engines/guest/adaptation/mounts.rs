@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::{Fitting, commented, unit_settings, words_of};
+use super::{Adaptation, commented, unit_settings, words_of};
 
 const FSTAB: &str = "etc/fstab";
 const CRYPTTAB: &str = "etc/crypttab";
@@ -12,32 +12,32 @@ const HARMLESS: &str = "nofail,x-systemd.before=local-fs.target";
 /// The most folders of dependencies that are searched for the links to units.
 const MAX_DEPENDENCY_FOLDERS: usize = 256;
 
-pub(super) fn fit(fitting: &mut Fitting<'_>) -> io::Result<()> {
-    let is_empty = |folder: &str| fitting.files.list(folder, |_| true).is_empty();
-    let (text, changes) = fitted_table(&fitting.files.read_text(FSTAB), &is_empty);
+pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
+    let is_empty = |folder: &str| adaptation.files.list(folder, |_| true).is_empty();
+    let (text, changes) = adapted_table(&adaptation.files.read_text(FSTAB), &is_empty);
     if !changes.is_empty() {
-        fitting.rewrite(FSTAB, text)?;
-        changes.iter().for_each(|change| fitting.note(FSTAB, change));
+        adaptation.rewrite(FSTAB, text)?;
+        changes.iter().for_each(|change| adaptation.note(FSTAB, change));
     }
-    if fitting.has_settings(CRYPTTAB) {
-        fitting.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
+    if adaptation.has_settings(CRYPTTAB) {
+        adaptation.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
     }
     let mut names = Vec::new();
-    for path in fitting.files.list(UNIT_FOLDER, |name| name.ends_with(".mount") || name.ends_with(".swap")) {
-        let text = fitting.files.read_text(&path);
+    for path in adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".mount") || name.ends_with(".swap")) {
+        let text = adaptation.files.read_text(&path);
         let value =
             |wanted| unit_settings(&text).filter(|(key, _)| *key == wanted).last().map_or("", |own| own.1);
         if !value("What").is_empty() && !is_possible(value("Type"), value("Options")) {
-            fitting.set_aside(&path, &format!("a container cannot mount {}", value("What")))?;
+            adaptation.set_aside(&path, &format!("a container cannot mount {}", value("What")))?;
             let name = path.rsplit('/').next().unwrap_or_default();
             names.extend([name.to_owned(), name.replace(".mount", ".automount")]);
         }
     }
     let folders =
-        fitting.files.list(UNIT_FOLDER, |name| name.ends_with(".wants") || name.ends_with(".requires"));
+        adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".wants") || name.ends_with(".requires"));
     for folder in folders.iter().take(MAX_DEPENDENCY_FOLDERS) {
-        let links = fitting.files.list(folder, |name| names.iter().any(|own| own == name));
-        links.iter().try_for_each(|link| fitting.files.remove(link))?;
+        let links = adaptation.files.list(folder, |name| names.iter().any(|own| own == name));
+        links.iter().try_for_each(|link| adaptation.files.remove(link))?;
     }
     Ok(())
 }
@@ -47,7 +47,7 @@ fn is_possible(kind: &str, options: &str) -> bool {
 }
 
 /// The new text of an fstab, and its changes.
-fn fitted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
+fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
     let (mut text, mut changes) = (String::new(), Vec::new());
     for line in table.lines() {
         let words = words_of(line);
@@ -88,12 +88,12 @@ mod tests {
     fn only_mounts_that_need_no_disk_stay_and_none_can_end_the_boot() {
         let table = "\u{feff}UUID=1 / ext4 defaults 0 1\r\n# old\n\n\t/dev/sda2 none swap sw\nnas:/a /srv/a nfs ro\n\
                      tmpfs /var/cache tmpfs\n/srv/b /b none bind 0 0\nbroken";
-        let (text, changes) = fitted_table(table, &|folder| folder == "/srv/a");
+        let (text, changes) = adapted_table(table, &|folder| folder == "/srv/a");
         let kept = Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty()));
         let wanted =
             ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"].map(|start| format!("{start}{HARMLESS} 0 0"));
         assert_eq!((kept, changes.len()), (Vec::from_iter(wanted.iter().map(String::as_str)), 6));
         assert_eq!(changes[2], "set aside the mount of /srv/a from nas:/a; NO FILES of it have come");
-        assert_eq!(fitted_table(&text, &|_| true), (text, Vec::new()));
+        assert_eq!(adapted_table(&text, &|_| true), (text, Vec::new()));
     }
 }
