@@ -17,7 +17,7 @@ mod layout;
 pub(crate) mod passes;
 mod programs;
 mod registry;
-mod room;
+mod space_guard;
 mod source;
 mod tar;
 
@@ -30,7 +30,7 @@ use std::path::Path;
 use engine_protocol::Contents;
 use log_format::event::{Problem, ProblemCode};
 
-pub(crate) use self::room::Room;
+pub(crate) use self::space_guard::SpaceGuard;
 use self::source::Source;
 use crate::context::CallContext;
 use crate::engine::VolumeSource;

@@ -18,7 +18,7 @@ pub(crate) mod manifests;
 mod pools;
 mod qcow2;
 mod rbd;
-mod room;
+mod reserve;
 pub mod shares;
 mod tree;
 mod zfs;

@@ -99,7 +99,7 @@ impl SharedFiles {
             let touched = kept.and_then(|kept| kept.set_modified(std::time::SystemTime::now()));
             return touched.map(|()| file).map_err(self.failed("renew", file.digest));
         }
-        self.check_room(file.size)?;
+        self.check_space(file.size)?;
         self.write(file.digest, bytes).map(|()| file).map_err(self.failed("write", file.digest))
     }
 
@@ -156,7 +156,7 @@ impl SharedFiles {
         over.filter(|entry| fs::remove_file(entry.path()).is_ok()).count()
     }
 
-    fn check_room(&self, more: u64) -> Result<(), SharedFileError> {
+    fn check_space(&self, more: u64) -> Result<(), SharedFileError> {
         let sizes = self.entries().filter_map(|entry| Some(entry.metadata().ok()?.len()));
         let (files, bytes) =
             sizes.fold((0, 0_u64), |(files, all), size| (files + 1, all.saturating_add(size)));

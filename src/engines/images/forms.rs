@@ -15,7 +15,7 @@ use rustix::fs::OFlags;
 use super::compression::with_decompressed;
 use super::layer::{Role, Unpacker, is_folder};
 use super::layout::Layout;
-use super::room::Room;
+use super::space_guard::SpaceGuard;
 use super::source::{ImageLocation, Source};
 use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
@@ -81,7 +81,7 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
         }
         ImageLocation::Registry(reference) => {
             let downloads = Root::create(&scratch)?;
-            registry::download(reference, &scratch, source.reader, &mut Room::around(&downloads)?, context)?;
+            registry::download(reference, &scratch, source.reader, &mut SpaceGuard::around(&downloads)?, context)?;
             unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?
         }
     };
@@ -116,11 +116,11 @@ fn unpack_archive(
 ) -> Result<Launch, Problem> {
     let scratch = draft.join(SCRATCH_FOLDER);
     let files = Root::create(&scratch)?;
-    let mut room = Room::around(&files)?;
+    let mut space_guard = SpaceGuard::around(&files)?;
     let total_bytes = file.metadata().failed_to("examine the image")?.len();
     let archive = ReportingFile { file, done_bytes: 0, total_bytes, context };
     let unpacker = with_decompressed(archive, source.reader, context, |plain| {
-        Unpacker::run(plain, Role::Whole, &files, &mut room, context)
+        Unpacker::run(plain, Role::Whole, &files, &mut space_guard, context)
     })?;
     let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
         Form::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),

@@ -16,7 +16,7 @@ use rustix::io::Errno;
 use super::acl_names::AclNames;
 use super::attributes::{ACCESS_ACL, AdaptedAcl};
 use super::findings::Findings;
-use super::room::Room;
+use super::space_guard::SpaceGuard;
 use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
 use super::{attributes, image_problem};
 use crate::context::CallContext;
@@ -72,7 +72,7 @@ impl Role {
 pub(super) struct Unpacker<'a> {
     root: &'a Root,
     role: Role,
-    room: &'a mut Room,
+    space_guard: &'a mut SpaceGuard,
     context: &'a CallContext,
     piece: Vec<u8>,
     /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
@@ -105,15 +105,15 @@ enum Acl {
 
 /// Unpacks an uncompressed archive of a root file system. Returns what [`Unpacker::finish`] does.
 pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<Vec<String>, Problem> {
-    Unpacker::run(source, Role::Whole, root, &mut Room::around(root)?, context)?.finish(root)
+    Unpacker::run(source, Role::Whole, root, &mut SpaceGuard::around(root)?, context)?.finish(root)
 }
 
 impl<'a> Unpacker<'a> {
-    pub(super) fn new(role: Role, root: &'a Root, room: &'a mut Room, context: &'a CallContext) -> Self {
+    pub(super) fn new(role: Role, root: &'a Root, space_guard: &'a mut SpaceGuard, context: &'a CallContext) -> Self {
         Self {
             root,
             role,
-            room,
+            space_guard,
             context,
             piece: vec![0; PIECE_BYTES],
             own: BTreeSet::new(),
@@ -131,10 +131,10 @@ impl<'a> Unpacker<'a> {
         source: impl Read,
         role: Role,
         root: &'a Root,
-        room: &'a mut Room,
+        space_guard: &'a mut SpaceGuard,
         context: &'a CallContext,
     ) -> Result<Self, Problem> {
-        let mut unpacker = Self::new(role, root, room, context);
+        let mut unpacker = Self::new(role, root, space_guard, context);
         let mut archive =
             Reader::new(source, if role == Role::Layer { Ending::Verified } else { Ending::Marked });
         let outcome = unpacker.add_all(&mut archive);
@@ -221,7 +221,7 @@ impl<'a> Unpacker<'a> {
             self.times.push((path.clone(), entry.modified));
         }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(None) };
-        self.room.take_entry()?;
+        self.space_guard.take_entry()?;
         if self.role == Role::Layer {
             match name.as_bytes().strip_prefix(WHITEOUT) {
                 Some(OPAQUE_WHITEOUT) => {
@@ -348,7 +348,7 @@ impl<'a> Unpacker<'a> {
             self.context.check().map_err(io::Error::other)?;
             let (piece, _) = self.piece.split_at_mut((extent.length - done).min(PIECE_BYTES as u64) as usize);
             data.read_exact(piece)?;
-            self.room.take_data(piece.len())?;
+            self.space_guard.take_data(piece.len())?;
             file.write_all_at(piece, extent.offset + done)?;
         }
         Ok(())
@@ -356,7 +356,7 @@ impl<'a> Unpacker<'a> {
 
     fn add_attributes(&mut self, path: &Path, entry: &Entry) -> io::Result<()> {
         for (name, value) in &entry.attributes {
-            self.room.take(value.len() as u64)?;
+            self.space_guard.take(value.len() as u64)?;
             if attributes::is_acl(name) {
                 self.remember(path.as_os_str().len() + name.len() + value.len())?;
                 self.acls.push((path.to_owned(), name.clone(), Acl::Attribute(value.clone())));

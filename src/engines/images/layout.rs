@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use super::compression::with_decompressed;
 use super::image_problem;
 use super::layer::{Role, Unpacker};
-use super::room::Room;
+use super::space_guard::SpaceGuard;
 use super::source::Source;
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
@@ -72,14 +72,14 @@ impl Layout<'_> {
         let files = layers.iter().map(|layer| (self.open)(&layer.path)).collect::<Result<Vec<_>, _>>()?;
         let sizes = files.iter().filter_map(|file| file.metadata().ok()).map(|found| found.len());
         let (mut done, total) = (0, sizes.fold(0, u64::saturating_add));
-        let (mut room, context) = (Room::around(root)?, self.context);
+        let (mut space_guard, context) = (SpaceGuard::around(root)?, self.context);
         for (layer, file) in layers.iter().zip(files) {
             let watch = |length| {
                 done += length;
                 context.report(done, Some(total));
                 context.check()
             };
-            self.apply_layer(layer, ProgressReader { file, watch }, root, &mut room)?;
+            self.apply_layer(layer, ProgressReader { file, watch }, root, &mut space_guard)?;
         }
         image.launch(root)
     }
@@ -89,11 +89,11 @@ impl Layout<'_> {
         layer: &Layer,
         file: impl Read + Send,
         root: &Root,
-        room: &mut Room,
+        space_guard: &mut SpaceGuard,
     ) -> Result<(), Problem> {
         let (reader, context) = (self.source.reader, self.context);
         let mut unpack = |archive: &mut dyn Read| {
-            Unpacker::run(archive, Role::Layer, root, room, context)?.finish(root).map(drop)
+            Unpacker::run(archive, Role::Layer, root, space_guard, context)?.finish(root).map(drop)
         };
         if layer.is_digest_of_archive {
             return with_decompressed(file, reader, context, |archive| {

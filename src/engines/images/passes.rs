@@ -19,7 +19,7 @@ use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 use super::compression::with_decompressed;
 use super::layer::{MAX_DEPTH, Role, Unpacker, is_folder, safe_relative_path};
 use super::tar::bad_data;
-use super::{Room, attributes, close_volume, finish_volume, folder, forms, image_problem};
+use super::{SpaceGuard, attributes, close_volume, finish_volume, folder, forms, image_problem};
 use crate::context::CallContext;
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};
@@ -68,9 +68,9 @@ impl<R: Read + Send> Incoming<R> {
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
         let mut staged = Staged { top: stage.clone(), stage, removed, adapted: Vec::new() };
         let files = Root::create(&staged.stage)?;
-        let mut room = Room::around(&files)?.within(self.disk_bytes);
+        let mut space_guard = SpaceGuard::around(&files)?.within(self.disk_bytes);
         let unpacker = with_decompressed(input, self.reader, context, |plain| {
-            Unpacker::run(plain, Role::Machine, &files, &mut room, context)
+            Unpacker::run(plain, Role::Machine, &files, &mut space_guard, context)
         })?;
         if !self.has_changes {
             let top = forms::root_of_machine(&staged.stage).and_then(|inner| {

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use log_format::event::{Problem, ProblemCode};
 
-use super::room::Room;
+use super::space_guard::SpaceGuard;
 use super::{folder, image_problem};
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed, invalid, missing, quoted};
@@ -51,7 +51,7 @@ pub(super) fn download(
     reference: &str,
     folder: &Path,
     user: User,
-    room: &mut Room,
+    space_guard: &mut SpaceGuard,
     context: &CallContext,
 ) -> Result<(), Problem> {
     std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).failed_to("prepare the download")?;
@@ -71,7 +71,7 @@ pub(super) fn download(
         // Measuring fails if skopeo renames a file meanwhile. That is ignored, since it is
         // repeated.
         let bytes = folder::measure(&downloads, context).unwrap_or_default().max(counted_bytes);
-        let taken = room.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
+        let taken = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) =
             context.check().and(taken.map_err(|error| image_problem("measure the pool", error)))
         {

@@ -34,7 +34,7 @@ impl Service {
         match change {
             PoolChange::Grow(bytes) => {
                 self.pools.grow(name, bytes, context)?;
-                self.share_room(name);
+                self.share_space(name);
                 Ok(())
             }
             PoolChange::Remove => {

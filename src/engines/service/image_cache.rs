@@ -56,29 +56,29 @@ impl Service {
 
     /// Calls `create`. If the pool lacks room, it empties the pool's cache and calls `create`
     /// again. When it fails, the space of what `create` has removed is free again.
-    pub(super) fn with_room<T>(
+    pub(super) fn with_space<T>(
         &self,
         pool: &str,
         context: &CallContext,
         create: impl Fn() -> Result<T, Problem>,
     ) -> Result<T, Problem> {
         let store = self.pools.get(pool)?;
-        let lacks_room = |result: &Result<T, Problem>| {
+        let lacks_space = |result: &Result<T, Problem>| {
             result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace)
         };
         let mut result = create();
-        if lacks_room(&result) && self.evict_cached_images(pool, 0) {
+        if lacks_space(&result) && self.evict_cached_images(pool, 0) {
             store.await_freed_space(context);
             result = create();
         }
-        if lacks_room(&result) {
+        if lacks_space(&result) {
             store.await_freed_space(context);
         }
         result
     }
 
     /// Empties the pool's cache if files of this many bytes might not fit otherwise.
-    pub(super) fn make_room_for(&self, pool: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn make_space_for(&self, pool: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
         // Half as much again allows for partly filled blocks and for metadata.
         let needed = bytes.saturating_add(bytes / 2);
         let store = self.pools.get(pool)?;

@@ -77,7 +77,7 @@ impl Service {
         if has_image(store.as_ref(), image)? {
             return measure(self.open_image(image, pool, context)?.path());
         }
-        self.with_room(pool, context, || {
+        self.with_space(pool, context, || {
             if let Some(ServerSource(vps)) = server {
                 return self.with_copy_of_volume(vps, context, |volume| {
                     self.store_image(image, pool, context, |draft| {
@@ -120,7 +120,7 @@ impl Service {
             return self.store_image(image, pool, &context, |draft| iso::receive(session.input(), draft));
         }
         let import = Import::begin(session.input())?;
-        self.make_room_for(pool, import.announced_bytes(), &context)?;
+        self.make_space_for(pool, import.announced_bytes(), &context)?;
         let stored = self.store_image(image, pool, &context, |draft| import.unpack(draft, &context));
         if stored.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
             store.await_freed_space(&context);

@@ -29,7 +29,7 @@ impl Service {
             }
         }
         limits.write(server_dir)?;
-        self.share_room(&definition.pool);
+        self.share_space(&definition.pool);
         Ok(())
     }
 

@@ -62,8 +62,8 @@ impl Service {
     /// A pool's free bytes. Fails for a pool that has vanished since it was opened, which a listing
     /// might show as merely empty.
     pub(super) fn free_bytes(&self, pool: &str) -> Result<u64, Problem> {
-        let room = self.pools.get(pool)?.capacity();
-        room.map(|room| room.free_bytes).map_err(|problem| unreadable_pool(pool, &problem))
+        let capacity = self.pools.get(pool)?.capacity();
+        capacity.map(|capacity| capacity.free_bytes).map_err(|problem| unreadable_pool(pool, &problem))
     }
 
     fn snapshots(&self, vps: VpsId, pool: &str) -> Result<Vec<Snapshot>, Problem> {

@@ -175,7 +175,7 @@ impl Service {
             )));
         }
         self.fences.record_volumes(fence, Some(pool), present.map(|(pool, _)| pool))?;
-        self.with_room(pool, context, || self.fill_and_finish_volume((fence, pool), draft(), source, context))
+        self.with_space(pool, context, || self.fill_and_finish_volume((fence, pool), draft(), source, context))
     }
 
     /// Makes a server's volume. After a failure no draft is left.

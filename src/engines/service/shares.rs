@@ -54,7 +54,7 @@ impl Service {
             for pool in pools {
                 let next = held(&self.shares.of(&pool)).next;
                 if next.is_none_or(|next| next <= Instant::now()) {
-                    self.share_room(&pool);
+                    self.share_space(&pool);
                 }
             }
             thread::sleep(BUSY_INTERVAL);
@@ -62,7 +62,7 @@ impl Service {
     }
 
     /// Brings the quotas of a pool up to date. A failure is logged, and tried again later.
-    pub(super) fn share_room(&self, pool: &str) {
+    pub(super) fn share_space(&self, pool: &str) {
         let Ok(store) = self.pools.get(pool) else { return };
         let round = self.shares.of(pool);
         let mut round = held(&round);

@@ -185,8 +185,8 @@ impl Pools {
     pub fn space(&self) -> Vec<Space> {
         let local = self.usable().into_iter().map(|(pool, store)| (pool, store.capacity().ok()));
         let all = local.chain(self.all_shared().into_iter().map(|(name, pool)| (name, pool.capacity())));
-        all.filter_map(|(pool, room)| {
-            Some(Space { pool, total_bytes: room?.total_bytes, free_bytes: room?.free_bytes })
+        all.filter_map(|(pool, capacity)| {
+            Some(Space { pool, total_bytes: capacity?.total_bytes, free_bytes: capacity?.free_bytes })
         })
         .collect()
     }

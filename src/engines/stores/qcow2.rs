@@ -69,7 +69,7 @@ impl Qcow2 {
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
     /// `bytes` are those of the changes; `None`: it takes the whole disk.
-    fn check_room(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    fn check_space(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
         let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;
         let (need, free) = (copied.saturating_add(pool.reserve_bytes()), pool.free_bytes);
@@ -93,7 +93,7 @@ impl Qcow2 {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let (target, files) = (folder.join(RAW_DISK), folder.join(FILES_DIR));
-        let admit = |bytes| self.check_room(disk, bytes, context);
+        let admit = |bytes| self.check_space(disk, bytes, context);
         let mut earlier = Vec::from_iter(self.snapshots(vps)?.into_iter().rev());
         // Each further round follows the removal of one of the earlier snapshots.
         loop {
@@ -224,7 +224,7 @@ impl VolumeStore for Qcow2 {
                 _ if !disk.exists() => {}
                 Some(copy) => self.copy_disk((vps, guid), (&disk, folder), copy, context)?,
                 None => {
-                    self.check_room(&disk, None, context)?;
+                    self.check_space(&disk, None, context)?;
                     convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
                 }
             }

@@ -13,7 +13,7 @@ use crate::context::CallContext;
 use crate::images::compression::Decoder;
 use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
 use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
-use crate::images::{Room, close_volume, finish_volume, image_problem};
+use crate::images::{SpaceGuard, close_volume, finish_volume, image_problem};
 use crate::problem::{IoContext, invalid};
 use crate::qemu::convert;
 use crate::stores::{DISK, RAW_DISK};
@@ -70,9 +70,9 @@ impl<'a> Incoming<'a> {
         close_volume(draft)?;
         let is_container = self.manifest.engine == EngineKind::Lxc;
         let root = if is_container { Root::create(&draft.join(ROOTFS)) } else { Root::open(draft) }?;
-        let mut room = Room::around(&root)?.within(disk_bytes);
+        let mut space_guard = SpaceGuard::around(&root)?.within(disk_bytes);
         let (mut unpacker, mut has_root_files) =
-            (Unpacker::new(Role::Server, &root, &mut room, context), false);
+            (Unpacker::new(Role::Server, &root, &mut space_guard, context), false);
         while let Some(entry) = self.archive.next_entry().map_err(unreadable)? {
             context.check()?;
             let name = entry.path.clone();

@@ -14,7 +14,7 @@ use log_format::event::{Problem, ProblemCode};
 use tar::EntryType;
 
 use super::{MAX_DEPTH, MAX_PATH_BYTES, quoted_path};
-use crate::images::Room;
+use crate::images::SpaceGuard;
 use crate::problem::{IoContext, failed, invalid};
 use crate::stores::is_on_btrfs;
 use crate::volume::root::Root;
@@ -43,7 +43,7 @@ pub(super) struct Spool {
     /// folder is directly followed by all that it contains.
     pub(super) entries: BTreeMap<PathBuf, Entry>,
     name_bytes: usize,
-    room: Room,
+    space_guard: SpaceGuard,
     /// How many more bytes the server's quota allows. btrfs does not check it for a cloned file.
     headroom: u64,
     /// The buffer through which the contents of the files pass.
@@ -83,7 +83,7 @@ impl Spool {
             top_name: None,
             entries: BTreeMap::new(),
             name_bytes: 0,
-            room: room_around(folder)?,
+            space_guard: space_guard_for(folder)?,
             headroom,
             piece: vec![0; MAX_BODY],
         };
@@ -95,7 +95,7 @@ impl Spool {
         }
         // Only on btrfs do the staged files share the blocks of the received ones.
         if !is_on_btrfs(folder) {
-            take_room(&mut spool.room, spool.entries.values().map(Entry::bytes).sum())?;
+            take_space(&mut spool.space_guard, spool.entries.values().map(Entry::bytes).sum())?;
         }
         Ok(spool)
     }
@@ -146,7 +146,7 @@ impl Spool {
             file.cloned().ok_or_else(|| refusal("is a hard link to no earlier file of the archive"))?
         } else if matches!(kind, EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) {
             // A file that can never fit is refused before its data is received.
-            take_room(&mut room_around(&self.folder)?, entry.size())?;
+            take_space(&mut space_guard_for(&self.folder)?, entry.size())?;
             allowance.set(u64::MAX);
             self.receive_file(entry, mode)?
         } else {
@@ -200,14 +200,14 @@ impl Spool {
     fn receive_file(&mut self, mut contents: impl Read, mode: u32) -> Result<Entry, Problem> {
         // The count of entries grows with each file, so it serves as the file's unique number.
         let (number, mut bytes) = (self.entries.len(), 0);
-        take_room(&mut self.room, FILE_OVERHEAD_BYTES)?;
+        take_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
         let mut file = File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {
             let count = contents.read(&mut self.piece).map_err(input_problem)?;
             let Some(piece @ [_, ..]) = self.piece.get(..count) else {
                 return Ok(Entry::File { number, bytes, mode });
             };
-            take_room(&mut self.room, count as u64)?;
+            take_space(&mut self.space_guard, count as u64)?;
             self.headroom = self.headroom.checked_sub(count as u64).ok_or_else(exceeds_quota)?;
             file.write_all(piece).failed_to("store the upload")?;
             bytes += count as u64;
@@ -229,13 +229,13 @@ fn is_usable_path(path: &Path) -> bool {
     (1..=MAX_PATH_BYTES).contains(&bytes.len()) && !bytes.contains(&0)
 }
 
-fn room_around(folder: &Path) -> Result<Room, Problem> {
-    Room::around(&Root::open(folder)?)
+fn space_guard_for(folder: &Path) -> Result<SpaceGuard, Problem> {
+    SpaceGuard::around(&Root::open(folder)?)
 }
 
 /// Fails if this many more bytes would fill the pool, which other servers need too.
-fn take_room(room: &mut Room, bytes: u64) -> Result<(), Problem> {
-    room.take(bytes).map_err(crate::files::failed("measure the pool's free space")).map_err(|problem| {
+fn take_space(space_guard: &mut SpaceGuard, bytes: u64) -> Result<(), Problem> {
+    space_guard.take(bytes).map_err(crate::files::failed("measure the pool's free space")).map_err(|problem| {
         if problem.code == ProblemCode::NoSpace {
             return Problem::new(ProblemCode::NoSpace, "the copy does not fit into the server's pool");
         }

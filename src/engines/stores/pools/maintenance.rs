@@ -116,8 +116,8 @@ impl Pools {
         let (backing, is_in_file) = (self.backing(&record), matches!(record.backing, PoolSite::Loop(_)));
         let (disks, is_of_setup): (Box<dyn Disks>, bool) = match record.kind {
             StoreKind::Zfs => {
-                let room = self.get(name)?.capacity()?;
-                let used_bytes = room.total_bytes.saturating_sub(room.free_bytes);
+                let capacity = self.get(name)?.capacity()?;
+                let used_bytes = capacity.total_bytes.saturating_sub(capacity.free_bytes);
                 (Box::new(ZfsDisks::of(&backing.dataset(), used_bytes)), false)
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&backing.home()) => {

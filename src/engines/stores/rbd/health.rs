@@ -15,7 +15,7 @@ use crate::stores::Capacity;
 const STALL: Duration = Duration::from_secs(10);
 /// A Ceph that takes longer for a write is asked whether it is full.
 const QUICK_PROBE: Duration = Duration::from_secs(2);
-const ROOM_INTERVAL: Duration = Duration::from_secs(60);
+const CAPACITY_INTERVAL: Duration = Duration::from_secs(60);
 /// The probe writes so many objects in turn, which lie on different disks.
 const PROBE_OBJECTS: u8 = 16;
 /// The settings with which a dead disk holds writes for about 9 s, instead of 24 s.
@@ -32,7 +32,7 @@ const NO_CLIENT: &str = "127.0.0.1:1/1";
 pub(super) struct Health {
     /// Why Ceph has not taken this host's last probe.
     pub(super) refusal: Option<ProblemCode>,
-    room: Option<(Instant, Option<Capacity>)>,
+    capacity: Option<(Instant, Option<Capacity>)>,
     probe: u8,
     /// The busy devices, each with its count of completed requests, and since when that stands.
     waiting: BTreeMap<String, (u64, Instant)>,
@@ -41,7 +41,7 @@ pub(super) struct Health {
 impl SharedPool {
     /// The room at the last check. Ceph knows none without a manager.
     pub(crate) fn capacity(&self) -> Option<Capacity> {
-        held(&self.health).room?.1
+        held(&self.health).capacity?.1
     }
 
     /// Fails unless Ceph takes a write.
@@ -68,18 +68,18 @@ impl SharedPool {
         let is_refusing = self.probe().is_err();
         let fault = (self.has_stuck_device() || is_refusing)
             .then(|| if self.is_full() { PoolFault::CephFull } else { PoolFault::CephStalled });
-        let is_room_due = {
+        let is_capacity_due = {
             let mut health = held(&self.health);
             health.refusal = is_refusing.then_some(match fault {
                 Some(PoolFault::CephFull) => ProblemCode::NoSpace,
                 _ => ProblemCode::TargetUnreachable,
             });
             health.probe = (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS;
-            health.room.is_none_or(|(at, _)| ROOM_INTERVAL < at.elapsed())
+            health.capacity.is_none_or(|(at, _)| CAPACITY_INTERVAL < at.elapsed())
         };
-        if is_room_due && fault != Some(PoolFault::CephStalled) {
-            let room = self.measure();
-            held(&self.health).room = Some((Instant::now(), room));
+        if is_capacity_due && fault != Some(PoolFault::CephStalled) {
+            let capacity = self.measure();
+            held(&self.health).capacity = Some((Instant::now(), capacity));
             claims::lift_a_fence(&self.ceph);
         }
         fault

@@ -38,8 +38,8 @@ impl Pool {
 
     /// Returns how many quotas have changed.
     fn share(&mut self) -> usize {
-        let room = self.capacity();
-        let shown = Capacity { free_bytes: room.free_bytes + self.cached_bytes, ..room };
+        let capacity = self.capacity();
+        let shown = Capacity { free_bytes: capacity.free_bytes + self.cached_bytes, ..capacity };
         let changed = changes(shown, &self.claims);
         for (vps, bytes) in &changed {
             self.claims[usize::from(vps.get()[0])].quota.limit_bytes = Some(*bytes);
@@ -111,8 +111,8 @@ proptest! {
                 _ => {}
             }
             pool.share();
-            let (room, promised) = (pool.capacity(), (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>());
-            prop_assert!(promised + room.reserve_bytes() / 4 <= room.free_bytes, "{promised} of {room:?}");
+            let (capacity, promised) = (pool.capacity(), (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>());
+            prop_assert!(promised + capacity.reserve_bytes() / 4 <= capacity.free_bytes, "{promised} of {capacity:?}");
             prop_assert!(idle <= pool.headroom(0), "the idle server lost room: {:?}", pool.claims);
             let is_within = |claim: &Claim| claim.disk_bytes.is_none() || claim.quota.limit_bytes <= claim.disk_bytes;
             prop_assert!(pool.claims.iter().all(is_within));

@@ -23,7 +23,7 @@ const DISK_TOLERANCE_DIVISOR: u64 = 16;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
 /// data that has reached the disk, so a measurement alone would come too late.
-pub(crate) struct Room {
+pub(crate) struct SpaceGuard {
     folder: File,
     at_start: Capacity,
     written: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Room {
     disk: Option<(u64, u64)>,
 }
 
-impl Room {
+impl SpaceGuard {
     pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
         let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.failed_to("measure the pool")?;
