@@ -3,7 +3,7 @@
 pub(crate) mod private_link;
 pub(crate) mod round;
 pub(crate) mod standby;
-pub(crate) mod way;
+pub(crate) mod route;
 
 use std::net::SocketAddr;
 

@@ -61,7 +61,7 @@ impl Service {
     ) -> Counters {
         let ports = guest.ports(links).ok().filter(|_| !links.is_empty());
         let count = |(at, port): (usize, &&Link)| match at {
-            0 => self.check_traffic.take_off(server_dir, port, links, traffic),
+            0 => self.check_traffic.subtract_from(server_dir, port, links, traffic),
             _ => traffic.get(&port.number).copied(),
         };
         let counts: Option<Vec<_>> = ports.and_then(|ports| ports.iter().enumerate().map(count).collect());

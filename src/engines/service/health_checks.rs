@@ -28,7 +28,7 @@ use crate::engine::{Guest, ServerDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::network::sip::round::{self, Answer, Leg, Target};
-use crate::network::sip::way::Way;
+use crate::network::sip::route::SipRoute;
 use crate::network::{self, netlink, ports, wake};
 use crate::problem::{IoContext, missing};
 use crate::process::wait_for;
@@ -140,10 +140,10 @@ impl Service {
         card: NicConfig,
         (number, replies): (usize, Replies),
     ) {
-        let way = way_inside(&run.pidfd, Some(&card));
+        let route = route_inside(&run.pidfd, Some(&card));
         let _stays_unknown = spawn_background(self, move |service| {
             let name = CardNames::read(&service.server_dirs.of(vps).folder).name_of(card.number);
-            let reply = way.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
+            let reply = route.enter(|| resolve_gateway(&card, &name)).unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
     }
@@ -177,7 +177,7 @@ impl Service {
         let process = Arc::new(main.pidfd);
         let target = match (main.engine, probe) {
             (_, HealthProbe::Sip { card: Some(card), port }) => {
-                match self.way_to(server_dir.vps, card) {
+                match self.route_to(server_dir.vps, card) {
                     // It has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
                     Err(problem) => return Err(problem),
@@ -247,20 +247,20 @@ fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
 /// A container that is on no network has only the way inside.
 fn target_without_port(process: &Arc<OwnedFd>, card: Option<&NicConfig>, port: u16) -> Target {
     Target {
-        outside: Some(Leg { way: way_inside(process, card), from_port: 0, to_port: port }),
+        outside: Some(Leg { route: route_inside(process, card), from_port: 0, to_port: port }),
         nearby: None,
     }
 }
 
 /// The way from a container to its own address, which passes neither its routes nor its port.
-pub(super) fn way_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> Way {
+pub(super) fn route_inside(process: &Arc<OwnedFd>, card: Option<&NicConfig>) -> SipRoute {
     let address = card.map_or(Ipv4Addr::LOCALHOST.into(), |card| card.address.addr());
-    Way { network: Arc::clone(process), from: address, to: address }
+    SipRoute { network: Arc::clone(process), from: address, to: address }
 }
 
 /// Whether a container has asked for the MAC address of a card's gateway, and has had no answer.
 pub(super) fn misses_gateway(process: &Arc<OwnedFd>, card: &NicConfig) -> bool {
-    let unanswered = way_inside(process, Some(card)).enter(netlink::unanswered_neighbours);
+    let unanswered = route_inside(process, Some(card)).enter(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&card.gateway)))
 }
 

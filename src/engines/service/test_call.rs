@@ -11,12 +11,12 @@ use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
 use log_format::ids::VpsId;
 use traffic::test_call::{Caller, call};
 
-use super::health_checks::{misses_gateway, way_inside};
+use super::health_checks::{misses_gateway, route_inside};
 use super::{Service, guest};
 use crate::context::CallContext;
 use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
 use crate::lxc::attach::RunningContainer;
-use crate::network::sip::way::Way;
+use crate::network::sip::route::SipRoute;
 use crate::problem::{IoContext, failed, missing};
 use crate::records::held;
 
@@ -37,20 +37,20 @@ impl Service {
         order: TestCallOrder,
     ) -> Result<TestCall, Problem> {
         let account = order.account.map_or_else(|| self.account_of_template(vps), Ok)?;
-        let way = self.way_to(vps, card).map_err(|problem| failed(problem.detail))?;
+        let route = self.route_to(vps, card).map_err(|problem| failed(problem.detail))?;
         {
             let mut running = held(&self.test_calls.0);
             if MAX_CALLS <= running.len() || !running.insert(vps) {
                 return Err(failed("another test call is in progress; try again in half a minute"));
             }
         }
-        let call_by = |way: &Way| call_echo(way, order.port, &account);
-        let made = match self.way_without_gateway(vps, card) {
+        let call_by = |route: &SipRoute| call_echo(route, order.port, &account);
+        let made = match self.route_without_gateway(vps, card) {
             Some(inside) => call_by(&inside),
-            None => call_by(&way).and_then(|first| {
+            None => call_by(&route).and_then(|first| {
                 // The guest may have looked for its gateway only now.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = self.way_without_gateway(vps, card).filter(|_| is_unanswered);
+                let inside = self.route_without_gateway(vps, card).filter(|_| is_unanswered);
                 inside.as_ref().map_or(Ok(first), call_by)
             }),
         };
@@ -60,11 +60,11 @@ impl Service {
 
     /// The way from a container to its own address, if it asks for its gateway in vain. It can then
     /// answer nothing outside its subnet, which is right where all phones are inside.
-    fn way_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<Way> {
+    fn route_without_gateway(&self, vps: VpsId, card: &NicConfig) -> Option<SipRoute> {
         let main =
             guest(&self.server_dirs.of(vps))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
-        misses_gateway(&process, card).then(|| way_inside(&process, Some(card)))
+        misses_gateway(&process, card).then(|| route_inside(&process, Some(card)))
     }
 
     /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
@@ -101,13 +101,13 @@ impl Service {
     }
 }
 
-fn call_echo(way: &Way, port: u16, account: &EchoAccount) -> Result<TestCall, Problem> {
+fn call_echo(route: &SipRoute, port: u16, account: &EchoAccount) -> Result<TestCall, Problem> {
     let caller = Caller {
-        from: way.from,
-        server: SocketAddr::new(way.to, port),
+        from: route.from,
+        server: SocketAddr::new(route.to, port),
         account: &account.name,
         password: &account.password.0,
         echo_number: &account.echo_number,
     };
-    way.enter(|| call(&caller))?.failed_to("make the test call")
+    route.enter(|| call(&caller))?.failed_to("make the test call")
 }

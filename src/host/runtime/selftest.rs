@@ -13,7 +13,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "this shell draws the token of a test and starts its task")]
 
-pub(crate) mod asker;
+pub(crate) mod options_sender;
 mod candidates;
 mod rounds;
 pub(super) mod watch;
@@ -38,7 +38,7 @@ use projections::decide::{Caller, CommandBody, Refusal};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
 use tokio::time::Instant;
 
-use self::asker::Asker;
+use self::options_sender::OptionsSender;
 use self::candidates::{Candidate, Known};
 use self::rounds::TestActions;
 use self::watch::Watch;
@@ -72,7 +72,7 @@ pub(crate) struct SelfTest {
     host: Arc<HostHandle>,
     workers: Arc<Workers>,
     firewall_handle: FirewallHandle,
-    asker: Arc<Asker>,
+    options_sender: Arc<OptionsSender>,
     /// Set once the sensors run.
     sensors: OnceLock<Arc<sensor::SensorState>>,
     report: Mutex<ProtectionTest>,
@@ -93,7 +93,7 @@ impl SelfTest {
             host,
             workers,
             firewall_handle,
-            asker: Arc::default(),
+            options_sender: Arc::default(),
             sensors: OnceLock::new(),
             report: Mutex::default(),
         })
@@ -156,7 +156,7 @@ impl SelfTest {
             Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
             Some(TestRequest::Show) => Ok(encode_report(&Ok(self.show())).into()),
             Some(TestRequest::Ask(question)) => {
-                let heard = self.asker.ask(from, &question, &self.sip_ports()).await;
+                let heard = self.options_sender.ask(from, &question, &self.sip_ports()).await;
                 heard.map(|heard| encode_answers(&heard).into())
             }
         })

@@ -19,7 +19,7 @@ use self::inbound::Additions;
 use super::access::Access;
 use super::settings::{Card, Settings};
 use crate::network::sip::private_link::LINK_MAC;
-use crate::network::sip::way::{SOURCES_V4, SOURCES_V6};
+use crate::network::sip::route::{SOURCES_V4, SOURCES_V6};
 
 const TEMPLATE: &str = include_str!("port.nft");
 /// Keeps a guest from taking an address and a route on which its filter would drop everything.

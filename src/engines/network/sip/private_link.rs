@@ -17,7 +17,7 @@ use std::process::{Child, Stdio};
 use engine_protocol::NicConfig;
 use log_format::event::{Mac, Problem};
 
-use super::way::{SOURCES_V4, SOURCES_V6};
+use super::route::{SOURCES_V4, SOURCES_V6};
 use crate::context::CallContext;
 use crate::network::netlink::Link;
 use crate::network::wake::inside;
@@ -45,7 +45,7 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
     let network = OwnedFd::from(new_namespace()?);
     // The name is new each time, since the kernel removes a former link only after a while.
     let link = format!("ask{:08x}", getrandom::u32().map_err(failed)?);
-    inside(&network, || furnish_namespace(&link, mac, gateway))?;
+    inside(&network, || configure_namespace(&link, mac, gateway))?;
     let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{link}/disable_ipv6"), "1");
     batch("ip", &[format!("link set dev {link} alias \"{}\" up", alias(port))])?;
     // An earlier link may have left its filters, and an earlier version the qdisc `ingress`. The
@@ -85,7 +85,7 @@ fn alias(port: &str) -> String {
     format!("questions to {port}")
 }
 
-fn furnish_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<(), Problem> {
+fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<(), Problem> {
     // A closed connection must not keep one of the gateway's few ports.
     for (name, value) in [("tcp_max_tw_buckets", "0"), ("tcp_orphan_retries", "1")] {
         fs::write(format!("/proc/sys/net/ipv4/{name}"), value).failed_to("set up a network")?;

@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use rustix::net::{self, AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType};
 use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
 
-use super::way::Way;
+use super::route::SipRoute;
 use super::{RESPONSE_START, options_request, software_of};
 
 /// How long after the first request it is sent again over UDP, as SIP's timer T1 has it.
@@ -46,7 +46,7 @@ pub(crate) struct Target {
 
 /// A way, with the ports at its two ends.
 pub(crate) struct Leg {
-    pub(crate) way: Way,
+    pub(crate) route: SipRoute,
     /// 0 leaves the choice to the kernel.
     pub(crate) from_port: u16,
     pub(crate) to_port: u16,
@@ -66,7 +66,7 @@ impl From<HealthCheckResult> for Answer {
 }
 
 /// The requests to one server.
-struct Inquiry<'a> {
+struct ServerCheck<'a> {
     target: &'a Target,
     /// The reply if nothing else comes.
     answer: &'a mut Answer,
@@ -112,34 +112,34 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
     loop {
         let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
         for (number, (target, reply)) in waiting.by_ref().take(room) {
-            open.push(Inquiry::begin(target, reply, format!("{round_id:x}-{number}")));
+            open.push(ServerCheck::begin(target, reply, format!("{round_id:x}-{number}")));
         }
         let has_more = room > 0 && waiting.len() > 0;
         if open.is_empty() && !has_more {
             break;
         }
-        let mut sockets: Vec<_> = open.iter().flat_map(Inquiry::awaited).collect();
-        let is_due = has_more || open.iter().any(|inquiry| inquiry.awaited().next().is_none());
+        let mut sockets: Vec<_> = open.iter().flat_map(ServerCheck::awaited).collect();
+        let is_due = has_more || open.iter().any(|check| check.awaited().next().is_none());
         let timeout = Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
         let _interrupted = poll(&mut sockets, Some(&timeout));
         let mut events =
             Vec::from_iter(sockets.iter().map(|socket| !socket.revents().is_empty())).into_iter();
-        open.retain_mut(|inquiry| {
-            let ready = events.by_ref().take(inquiry.awaited().count()).filter(|is_ready| *is_ready).count();
-            inquiry.advance(ready > 0);
-            inquiry.awaited().next().is_some()
+        open.retain_mut(|check| {
+            let ready = events.by_ref().take(check.awaited().count()).filter(|is_ready| *is_ready).count();
+            check.advance(ready > 0);
+            check.awaited().next().is_some()
         });
     }
     replies
 }
 
-impl<'a> Inquiry<'a> {
+impl<'a> ServerCheck<'a> {
     fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Self {
         answer.reply = HealthCheckResult::Silent;
-        let mut inquiry =
+        let mut check =
             Self { target, answer, began: Instant::now(), id, outside: None, nearby: Nearby::Untried };
-        inquiry.outside = inquiry.open(target.outside.as_ref(), "a");
-        inquiry
+        check.outside = check.open(target.outside.as_ref(), "a");
+        check
     }
 
     /// Sends a request on a leg. If the host cannot, silence says nothing about the server.
@@ -213,15 +213,15 @@ impl<'a> Inquiry<'a> {
 
 impl Leg {
     fn to(&self) -> SocketAddr {
-        SocketAddr::new(self.way.to, self.to_port)
+        SocketAddr::new(self.route.to, self.to_port)
     }
 
     /// A connected socket; `None` if the server lacks its address, or refuses.
     fn connect(&self, kind: SocketType) -> io::Result<Option<OwnedFd>> {
-        move_into_thread_name_spaces(self.way.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
-        let family = if self.way.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+        move_into_thread_name_spaces(self.route.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
+        let family = if self.route.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         let socket = net::socket_with(family, kind, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
-        let from = SocketAddr::new(self.way.from, self.from_port);
+        let from = SocketAddr::new(self.route.from, self.from_port);
         match net::bind(&socket, &from).and_then(|()| net::connect(&socket, &self.to())) {
             Ok(()) | Err(Errno::INPROGRESS) => Ok(Some(socket)),
             Err(Errno::ADDRNOTAVAIL | Errno::CONNREFUSED) => Ok(None),

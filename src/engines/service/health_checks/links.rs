@@ -11,12 +11,12 @@ use engine_protocol::NicConfig;
 use log_format::event::{EngineKind, Mac, Problem};
 use log_format::ids::VpsId;
 
-use super::{misses_gateway, way_inside};
+use super::{misses_gateway, route_inside};
 use crate::engine::{Guest, ServerDir};
 use crate::network::netlink;
 use crate::network::sip::private_link;
 use crate::network::sip::round::{Leg, Target};
-use crate::network::sip::way::Way;
+use crate::network::sip::route::SipRoute;
 use crate::problem::{IoContext, missing};
 use crate::records::held;
 use crate::service::runs::LiveRun;
@@ -38,7 +38,7 @@ pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<VpsId, Arc<Link>>>);
 pub(super) struct Link {
     key: Key,
     began: Instant,
-    made: OnceLock<Result<Made, Problem>>,
+    made: OnceLock<Result<LinkNamespace, Problem>>,
     /// Counts the ways that were handed out, so that the sources take turns.
     turn: AtomicU8,
     compared_at: Mutex<Option<Instant>>,
@@ -57,15 +57,15 @@ struct Key {
     is_isolated: bool,
 }
 
-struct Made {
+struct LinkNamespace {
     network: Arc<OwnedFd>,
     /// `None` in a test boot.
-    end: Option<End>,
+    end: Option<ServerPort>,
 }
 
 /// A server's first card, as it is now.
 #[derive(PartialEq, Eq)]
-struct End {
+struct ServerPort {
     port_number: u32,
     port_name: String,
     mac: Mac,
@@ -73,7 +73,7 @@ struct End {
 
 impl Service {
     /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
-    pub(in crate::service) fn way_to(&self, vps: VpsId, card: &NicConfig) -> Result<Way, Problem> {
+    pub(in crate::service) fn route_to(&self, vps: VpsId, card: &NicConfig) -> Result<SipRoute, Problem> {
         let server_dir = self.server_dirs.of(vps);
         let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
         if card.bridge.is_some() {
@@ -81,7 +81,7 @@ impl Service {
         }
         let link = self.private_links.of(vps, main.engine, main.identity.0, card);
         let network = link.open(&server_dir, card)?;
-        Ok(Way::from_outside(network, card.address.addr(), link.next_turn()))
+        Ok(SipRoute::from_outside(network, card.address.addr(), link.next_turn()))
     }
 
     /// A container may get another port or MAC address while it runs.
@@ -91,8 +91,8 @@ impl Service {
             return;
         };
         let _left_for_the_next_question = spawn_background(self, move |service| {
-            let Some(Ok(Made { end: Some(then), .. })) = link.made.get() else { return };
-            let now = guest(&service.server_dirs.of(vps)).and_then(|guest| End::of(guest.as_ref(), then.mac).ok());
+            let Some(Ok(LinkNamespace { end: Some(then), .. })) = link.made.get() else { return };
+            let now = guest(&service.server_dirs.of(vps)).and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
             if now.is_some_and(|now| now != *then) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
             }
@@ -152,18 +152,18 @@ impl Link {
         made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
     }
 
-    fn make(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<Made, Problem> {
+    fn make(&self, server_dir: &ServerDir, card: &NicConfig) -> Result<LinkNamespace, Problem> {
         let guest = guest(server_dir).ok_or_else(has_ended)?;
         if self.key.is_isolated {
             // Any other server has its port among the host's own interfaces.
             if !is_test_boot(server_dir) {
                 return Err(has_ended());
             }
-            return Ok(Made { network: Arc::new(guest.open_isolated_network(card)?), end: None });
+            return Ok(LinkNamespace { network: Arc::new(guest.open_isolated_network(card)?), end: None });
         }
-        let end = End::of(guest.as_ref(), card.mac)?;
+        let end = ServerPort::of(guest.as_ref(), card.mac)?;
         let network = private_link::make(&end.port_name, end.mac, self.key.gateway)?;
-        Ok(Made { network: Arc::new(network), end: Some(end) })
+        Ok(LinkNamespace { network: Arc::new(network), end: Some(end) })
     }
 
     /// The ways to a port of the server with this main process; `None` if there is none.
@@ -171,16 +171,16 @@ impl Link {
         let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
         let to = card.address.addr();
         let turn = self.next_turn();
-        let leg = |way, from_port| Leg { way, from_port, to_port: port };
+        let leg = |route, from_port| Leg { route, from_port, to_port: port };
         let nearby = match self.key.gateway {
             Some(from) => {
-                leg(Way { network: Arc::clone(network?), from, to }, private_link::gateway_port(turn))
+                leg(SipRoute { network: Arc::clone(network?), from, to }, private_link::gateway_port(turn))
             }
-            None => leg(way_inside(process, Some(card)), 0),
+            None => leg(route_inside(process, Some(card)), 0),
         };
         let outside = network
             .filter(|_| !self.is_paused(process, card))
-            .map(|network| leg(Way::from_outside(Arc::clone(network), to, turn), 0));
+            .map(|network| leg(SipRoute::from_outside(Arc::clone(network), to, turn), 0));
         Some(Target { outside, nearby: Some(nearby) })
     }
 
@@ -208,7 +208,7 @@ impl Link {
     }
 }
 
-impl End {
+impl ServerPort {
     /// `given` stands in if the server does not tell its MAC address.
     fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;

@@ -38,7 +38,7 @@ struct Tally {
 
 impl CheckTraffic {
     /// The traffic of a server's first port without that of the checks.
-    pub(in crate::service) fn take_off(
+    pub(in crate::service) fn subtract_from(
         &self,
         server_dir: &ServerDir,
         port: &Link,

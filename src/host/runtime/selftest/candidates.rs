@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use log_format::event::PortRange;
 use node::wire::MAX_REPORTED;
 
-use super::asker::may_ask;
+use super::options_sender::may_ask;
 
 /// The default SIP port.
 const SIP: u16 = 5060;

@@ -116,7 +116,7 @@ mod tests {
 
     /// How the host and a system behave.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-    enum Manner {
+    enum Behaviour {
         Protected,
         Open,
         Silent,
@@ -126,19 +126,19 @@ mod tests {
     }
 
     struct Fake {
-        manners: Vec<Manner>,
+        behaviours: Vec<Behaviour>,
         kernel: Result<(), String>,
         dropped: BTreeSet<SocketAddr>,
         rounds: Vec<(u32, usize)>,
     }
 
     impl Fake {
-        fn has_answered(&self, round: u32, manner: Manner) -> bool {
-            match manner {
-                Manner::Protected => self.dropped.is_empty(),
-                Manner::Open | Manner::Elsewhere => true,
-                Manner::Silent | Manner::Refused => false,
-                Manner::SilentForGood => round == 1,
+        fn has_answered(&self, round: u32, behaviour: Behaviour) -> bool {
+            match behaviour {
+                Behaviour::Protected => self.dropped.is_empty(),
+                Behaviour::Open | Behaviour::Elsewhere => true,
+                Behaviour::Silent | Behaviour::Refused => false,
+                Behaviour::SilentForGood => round == 1,
             }
         }
     }
@@ -151,9 +151,9 @@ mod tests {
         ) -> anyhow::Result<Vec<SystemAnswer>> {
             self.rounds.push((round, systems.len()));
             let heard = systems.iter().map(|(number, _)| {
-                let manner = self.manners[usize::try_from(*number).unwrap()];
-                let refusal = if manner == Manner::Refused { "not a SIP port" } else { "" };
-                let (has_answered, refusal) = (self.has_answered(round, manner), refusal.to_owned());
+                let behaviour = self.behaviours[usize::try_from(*number).unwrap()];
+                let refusal = if behaviour == Behaviour::Refused { "not a SIP port" } else { "" };
+                let (has_answered, refusal) = (self.has_answered(round, behaviour), refusal.to_owned());
                 SystemAnswer { number: *number, has_answered, source: None, refusal }
             });
             Ok(heard.collect())
@@ -161,7 +161,7 @@ mod tests {
 
         async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
             let is_here = |heard: &&&SystemAnswer| {
-                self.manners[usize::try_from(heard.number).unwrap()] != Manner::Elsewhere
+                self.behaviours[usize::try_from(heard.number).unwrap()] != Behaviour::Elsewhere
             };
             answered.iter().filter(is_here).map(|heard| (heard.number, [SOURCE].into())).collect()
         }
@@ -180,7 +180,7 @@ mod tests {
 
     async fn outcomes(fake: &mut Fake) -> Vec<(Option<TestOutcome>, String)> {
         let system = "198.51.100.1:5060".parse().unwrap();
-        let systems: Vec<_> = (0..).zip(&fake.manners).map(|(number, _)| (number, system)).collect();
+        let systems: Vec<_> = (0..).zip(&fake.behaviours).map(|(number, _)| (number, system)).collect();
         let tested = test(fake, &systems).await.unwrap();
         assert!(fake.dropped.is_empty(), "the tester is dropped for ever");
         tested.into_iter().map(|tested| (tested.outcome, tested.detail)).collect()
@@ -188,16 +188,16 @@ mod tests {
 
     #[tokio::test]
     async fn each_behaviour_has_its_outcome() {
-        let manners = vec![
-            Manner::Protected,
-            Manner::Open,
-            Manner::Silent,
-            Manner::Elsewhere,
-            Manner::Refused,
-            Manner::SilentForGood,
+        let behaviours = vec![
+            Behaviour::Protected,
+            Behaviour::Open,
+            Behaviour::Silent,
+            Behaviour::Elsewhere,
+            Behaviour::Refused,
+            Behaviour::SilentForGood,
         ];
         let (kernel, rounds) = (Ok(()), Vec::new());
-        let mut fake = Fake { manners, kernel, dropped: BTreeSet::new(), rounds };
+        let mut fake = Fake { behaviours, kernel, dropped: BTreeSet::new(), rounds };
         let ended = outcomes(&mut fake).await;
         let expected = [
             Some(TestOutcome::Passed),
@@ -216,7 +216,7 @@ mod tests {
     async fn a_firewall_that_refuses_the_drop_counts_as_unprotected() {
         let kernel = Err("this host only watches".to_owned());
         let mut fake =
-            Fake { manners: vec![Manner::Protected], kernel, dropped: BTreeSet::new(), rounds: Vec::new() };
+            Fake { behaviours: vec![Behaviour::Protected], kernel, dropped: BTreeSet::new(), rounds: Vec::new() };
         let reason = "this host only watches".to_owned();
         assert_eq!(outcomes(&mut fake).await, [(Some(TestOutcome::Unprotected), reason)]);
         assert_eq!(fake.rounds, [(1, 1)]);

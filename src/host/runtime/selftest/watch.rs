@@ -10,7 +10,7 @@ use log_format::event::PortRange;
 use sensors::{Frame, LinkType, LiveCapture};
 use serde::{Deserialize, Serialize};
 
-use super::asker::numbers_of;
+use super::options_sender::numbers_of;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::job::Job;
 use crate::runtime::workers::worker::{Link, Starting};

@@ -18,7 +18,7 @@ pub(crate) const SOURCES_V6: Ipv6Net =
 
 /// Every packet between `from` and `to` passes, and none crosses a bridge.
 #[derive(Clone)]
-pub(crate) struct Way {
+pub(crate) struct SipRoute {
     /// The network namespace in which sockets are made, or a process in it.
     pub(crate) network: Arc<OwnedFd>,
     pub(crate) from: IpAddr,
@@ -26,7 +26,7 @@ pub(crate) struct Way {
     pub(crate) to: IpAddr,
 }
 
-impl Way {
+impl SipRoute {
     /// The way from the source whose turn it is.
     pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, turn: u8) -> Self {
         let from = match to {

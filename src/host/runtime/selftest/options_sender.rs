@@ -37,7 +37,7 @@ const CALL_ID: &str = "palisade-selftest-";
 
 /// Sends requests for other hosts; one entry for each host.
 #[derive(Default)]
-pub(in crate::runtime) struct Asker(Mutex<BTreeMap<HostId, Client>>);
+pub(in crate::runtime) struct OptionsSender(Mutex<BTreeMap<HostId, Client>>);
 
 /// A host that tests itself.
 #[derive(Default)]
@@ -53,7 +53,7 @@ struct Sockets {
     v6: Option<UdpSocket>,
 }
 
-impl Asker {
+impl OptionsSender {
     /// Sends the requests and waits for answers. Errors go to the host that tests itself.
     pub(in crate::runtime) async fn ask(
         self: &Arc<Self>,
@@ -94,10 +94,10 @@ impl Asker {
         }
         let sockets = Arc::new(Sockets::open(question.token).await?);
         self.keep(from, Some(Arc::clone(&sockets)), None);
-        let (asker, token) = (Arc::clone(self), question.token);
+        let (options_sender, token) = (Arc::clone(self), question.token);
         tokio::spawn(async move {
             sleep_until(now + KEPT_FOR).await;
-            asker.keep(from, None, Some(token));
+            options_sender.keep(from, None, Some(token));
         });
         Ok(sockets)
     }
