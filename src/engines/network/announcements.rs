@@ -12,7 +12,7 @@ use std::time::Duration;
 use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture};
 
-use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_turn};
+use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_budget};
 use super::{cards, ip, netlink};
 use crate::card_names::CardNames;
 use crate::problem::{IoContext, failed};
@@ -69,7 +69,7 @@ pub(crate) fn announce_addresses(names: &CardNames) -> Result<(), Problem> {
     }
     for (index, (name, frame)) in frames.into_iter().take(MAX_ADDRESSES).enumerate() {
         if index > 0 {
-            await_turn();
+            await_budget();
         }
         let mut sender = open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
         // The port drops it while the server has no lease.

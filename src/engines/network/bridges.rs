@@ -105,7 +105,7 @@ fn with_bridge_names<'a>(
 /// gateway's address.
 fn ensure_bridge(bridge: &str, card: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let _turn = held(&ONE_AT_A_TIME);
+    let _guard = held(&ONE_AT_A_TIME);
     let network = HostNetwork::of(bridge, card)?;
     match network.required_action(card)? {
         BridgeAction::Nothing => Ok(()),

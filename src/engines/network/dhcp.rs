@@ -61,7 +61,7 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
 /// Serves exactly the machines that `running` returns. dnsmasq outlives the service, as they do.
 pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    let (_turn, home) = (held(&ONE_AT_A_TIME), directory.join(FOLDER));
+    let (_guard, home) = (held(&ONE_AT_A_TIME), directory.join(FOLDER));
     let present = fs::read_dir(&home).into_iter().flatten().flatten();
     let mut wanted = BTreeMap::from_iter(
         present.filter_map(|entry| Some((entry.file_name().into_string().ok()?, String::new()))),

@@ -99,9 +99,9 @@ impl Question {
 }
 
 /// Waits until the budget allows the engine service one more ARP frame.
-pub(crate) fn await_turn() {
-    let turn = held(&BUDGET).book(SERVICE_SHARE, since_boot());
-    thread::sleep(turn.saturating_sub(since_boot()));
+pub(crate) fn await_budget() {
+    let slot = held(&BUDGET).book(SERVICE_SHARE, since_boot());
+    thread::sleep(slot.saturating_sub(since_boot()));
 }
 
 /// The address that a frame answers for, and who has it; `None`: the frame is no answer.
@@ -199,7 +199,7 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
     for _ in 0..ROUNDS {
         let is_open = |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
         for frame in probe.addresses.iter().copied().filter(is_open).filter_map(frame_for) {
-            await_turn();
+            await_budget();
             captures
                 .iter_mut()
                 .try_for_each(|capture| capture.sendpacket(frame.as_slice()))

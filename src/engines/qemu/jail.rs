@@ -66,7 +66,7 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
     if let Some(user) = read(folder) {
         return Ok(user);
     }
-    let _turn = held(&CHOOSING);
+    let _guard = held(&CHOOSING);
     let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).failed_to("look for a free user")?;
     let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
     let first = crc32c::crc32c(name.as_bytes()) % USERS;

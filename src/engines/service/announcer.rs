@@ -9,7 +9,7 @@ use log_format::ids::VpsId;
 
 use super::{Service, guest};
 use crate::engine::Guest;
-use crate::network::neighbours::await_turn;
+use crate::network::neighbours::await_budget;
 use crate::process::since_boot;
 use crate::qemu;
 use crate::records::held;
@@ -72,7 +72,7 @@ impl Service {
             let (vps, round) = self.announcer.await_round();
             let server_dir = self.server_dirs.of(vps);
             let Some(guest) = guest(&server_dir) else { continue };
-            await_turn();
+            await_budget();
             if let Err(problem) = guest.announce() {
                 tracing::debug!(%vps, "cannot announce a server, which may have stopped: {problem}");
             }

@@ -127,7 +127,7 @@ impl Service {
 
     /// Saves the leases and brings every port in line with them, however long the disk takes.
     pub(super) fn settle_leases(&self) -> Result<(), Problem> {
-        let _turn = held(&self.renewals.settling);
+        let _guard = held(&self.renewals.settling);
         let revision = self.leases.revision();
         self.leases.save().and(self.deadlines.settle())?;
         self.renewals.unsettled.store(revision + 1, Ordering::SeqCst);

@@ -77,7 +77,7 @@ pub(super) fn mismatch(offset: u64) -> io::Error {
     corrupt(format_args!("stream hash mismatch at {offset}; discarded, will restart"))
 }
 
-pub(super) fn out_of_turn() -> io::Error {
+pub(super) fn unexpected_message() -> io::Error {
     corrupt("the other side sent a message out of turn")
 }
 

@@ -51,7 +51,7 @@ async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u
         match frame::read(input, &mut bytes).await? {
             Some(Message::Ack(offset)) => meter.ack(offset),
             Some(Message::Failed(problem)) => return Err(io::Error::other(problem)),
-            Some(_) | None => return Err(frame::out_of_turn()),
+            Some(_) | None => return Err(frame::unexpected_message()),
         }
         if until <= meter.offsets().1 {
             return Ok(());
@@ -79,7 +79,7 @@ pub(super) async fn acknowledge_test_data(
     while Message::Ack(offset).write(output).await.is_ok() && offset < TEST_DATA_BYTES {
         match frame::read(input, &mut bytes).await {
             Ok(None) => offset += (bytes.len() - HEAD_BYTES) as u64,
-            Ok(Some(_)) => return Err(frame::out_of_turn()),
+            Ok(Some(_)) => return Err(frame::unexpected_message()),
             Err(_) => break,
         }
     }

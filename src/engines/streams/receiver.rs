@@ -71,7 +71,7 @@ pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
             || Problem::new(ProblemCode::Invalid, "another snapshot was announced than the one that came");
         (offered.point == admission.request.point).then_some(admission).ok_or_else(other)
     };
-    receive_snapshot(client, stream, admit, keep).await?.ok_or_else(|| connection_lost(frame::out_of_turn()))
+    receive_snapshot(client, stream, admit, keep).await?.ok_or_else(|| connection_lost(frame::unexpected_message()))
 }
 
 /// Returns `None` if the sender has only measured the link.
@@ -94,7 +94,7 @@ where
                 let measured = noise::acknowledge_test_data(&mut input, &mut output).await;
                 return measured.map(|()| None).map_err(connection_lost);
             }
-            Some(_) | None => return Err(connection_lost(frame::out_of_turn())),
+            Some(_) | None => return Err(connection_lost(frame::unexpected_message())),
         };
         let Admission { request, limit, priority } = admit(offered).await?;
         let mut service = local::open(&client.with_priority(priority), Side::Target, &request).await?;

@@ -156,7 +156,7 @@ impl Sender<'_> {
                     });
                 }
                 (Some(Message::Failed(problem)), _) => return Err(problem),
-                _ => return Err(connection_lost(frame::out_of_turn())),
+                _ => return Err(connection_lost(frame::unexpected_message())),
             }
             self.watchdog.progress();
         }

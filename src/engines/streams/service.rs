@@ -135,7 +135,7 @@ impl HostConnection {
     }
 
     pub(super) fn read_message(&self) -> io::Result<Message> {
-        self.read(&mut Vec::new())?.1.ok_or_else(frame::out_of_turn)
+        self.read(&mut Vec::new())?.1.ok_or_else(frame::unexpected_message)
     }
 
     /// Sends `Busy` if nothing was sent lately. Stores report progress from the thread that writes

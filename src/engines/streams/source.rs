@@ -16,7 +16,7 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     if header.base == Some(header.snapshot) {
         return Ok(());
     }
-    let Message::Resume(offset, hash) = part.line.read_message()? else { return Err(frame::out_of_turn()) };
+    let Message::Resume(offset, hash) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
     if offset == 0 || !send_stream(part, &header, Some((offset, hash)))? {
         part.line.send_message(&Message::Start(0))?;
         send_stream(part, &header, None)?;
@@ -30,7 +30,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         part.store.snapshots(vps).map_err(io::Error::other)?.into_iter().find(|own| own.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
     let Message::Inventory(kind, inventory) = part.line.read_message()? else {
-        return Err(frame::out_of_turn());
+        return Err(frame::unexpected_message());
     };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
     if kind != part.store.kind() {

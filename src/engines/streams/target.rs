@@ -44,14 +44,14 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         part.store.kind(),
         own.iter().map(|own| (own.point, own.guid)).collect(),
     ))?;
-    let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::out_of_turn()) };
+    let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
     let header = StreamHeader { vps, snapshot: Snapshot { point, guid: plan.guid }, base };
     let spool = part.store.inbox().spool(vps, point);
     let mut result = Ok(());
     if !own.contains(&header.snapshot) {
         if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|own| own.point == point) {
-            return Err(frame::out_of_turn());
+            return Err(frame::unexpected_message());
         }
         result = receive_stream(part, &header, &plan, &spool);
     }
@@ -93,7 +93,7 @@ fn receive_stream(
         hasher.reset();
         spool.set_len(0)?;
     } else if start != Message::Start(hasher.count()) {
-        return Err(frame::out_of_turn());
+        return Err(frame::unexpected_message());
     }
     spool.rewind()?;
     let is_small_change = part.store.kind() == StoreKind::Qcow2
@@ -216,7 +216,7 @@ impl IncomingStream<'_> {
                 self.ack()
             }
             (_, None | Some(Message::End(..))) => Err(frame::mismatch(offset)),
-            (_, Some(_)) => Err(frame::out_of_turn()),
+            (_, Some(_)) => Err(frame::unexpected_message()),
         }
     }
 }

@@ -210,8 +210,8 @@ mod tests {
         inbox.offer(Input::Tick).unwrap();
         inbox.deliver(event()).now_or_never().unwrap();
         inbox.stop();
-        let turn = receiver.take(Duration::MAX, Commands::Wake, 2);
-        assert!(matches!(turn[..], [Message::Input(Input::Tick), Message::Peer(_)]), "{turn:?}");
+        let batch = receiver.take(Duration::MAX, Commands::Wake, 2);
+        assert!(matches!(batch[..], [Message::Input(Input::Tick), Message::Peer(_)]), "{batch:?}");
         assert!(matches!(receiver.take(Duration::MAX, Commands::Wake, 2)[..], [Message::Stop]));
         inbox.wake();
         assert!(

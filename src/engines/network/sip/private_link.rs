@@ -77,8 +77,8 @@ pub(crate) fn leading_to<'a>(links: &'a [Link], port: &Link) -> Option<&'a Link>
 }
 
 /// The source port of a request in the gateway's name.
-pub(crate) fn gateway_port(turn: u8) -> u16 {
-    FIRST_GATEWAY_PORT + u16::from(turn % GATEWAY_PORTS)
+pub(crate) fn gateway_port(rotation: u8) -> u16 {
+    FIRST_GATEWAY_PORT + u16::from(rotation % GATEWAY_PORTS)
 }
 
 fn alias(port: &str) -> String {

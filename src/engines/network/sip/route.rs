@@ -28,10 +28,10 @@ pub(crate) struct SipRoute {
 
 impl SipRoute {
     /// The way from the source whose turn it is.
-    pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, turn: u8) -> Self {
+    pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, rotation: u8) -> Self {
         let from = match to {
-            IpAddr::V4(_) => Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(turn)).into(),
-            IpAddr::V6(_) => Ipv6Addr::from_bits(SOURCES_V6.network().to_bits() | u128::from(turn)).into(),
+            IpAddr::V4(_) => Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(rotation)).into(),
+            IpAddr::V6(_) => Ipv6Addr::from_bits(SOURCES_V6.network().to_bits() | u128::from(rotation)).into(),
         };
         Self { network, from, to }
     }

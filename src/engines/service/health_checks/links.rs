@@ -40,7 +40,7 @@ pub(super) struct Link {
     began: Instant,
     made: OnceLock<Result<LinkNamespace, Problem>>,
     /// Counts the ways that were handed out, so that the sources take turns.
-    turn: AtomicU8,
+    rotation: AtomicU8,
     compared_at: Mutex<Option<Instant>>,
     /// When the pause began that a missing gateway has caused.
     paused_at: Mutex<Option<Instant>>,
@@ -81,7 +81,7 @@ impl Service {
         }
         let link = self.private_links.of(vps, main.engine, main.identity.0, card);
         let network = link.open(&server_dir, card)?;
-        Ok(SipRoute::from_outside(network, card.address.addr(), link.next_turn()))
+        Ok(SipRoute::from_outside(network, card.address.addr(), link.next_rotation()))
     }
 
     /// A container may get another port or MAC address while it runs.
@@ -113,7 +113,7 @@ impl PrivateLinks {
             key,
             began: Instant::now(),
             made: OnceLock::new(),
-            turn: AtomicU8::new(0),
+            rotation: AtomicU8::new(0),
             compared_at: Mutex::new(None),
             paused_at: Mutex::new(None),
         });
@@ -170,17 +170,17 @@ impl Link {
     pub(super) fn target(&self, process: &Arc<OwnedFd>, card: &NicConfig, port: u16) -> Option<Target> {
         let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
         let to = card.address.addr();
-        let turn = self.next_turn();
+        let rotation = self.next_rotation();
         let leg = |route, from_port| Leg { route, from_port, to_port: port };
         let nearby = match self.key.gateway {
             Some(from) => {
-                leg(SipRoute { network: Arc::clone(network?), from, to }, private_link::gateway_port(turn))
+                leg(SipRoute { network: Arc::clone(network?), from, to }, private_link::gateway_port(rotation))
             }
             None => leg(route_inside(process, Some(card)), 0),
         };
         let outside = network
             .filter(|_| !self.is_paused(process, card))
-            .map(|network| leg(SipRoute::from_outside(Arc::clone(network), to, turn), 0));
+            .map(|network| leg(SipRoute::from_outside(Arc::clone(network), to, rotation), 0));
         Some(Target { outside, nearby: Some(nearby) })
     }
 
@@ -190,8 +190,8 @@ impl Link {
         paused_at.is_some()
     }
 
-    fn next_turn(&self) -> u8 {
-        self.turn.fetch_add(1, Ordering::Relaxed)
+    fn next_rotation(&self) -> u8 {
+        self.rotation.fetch_add(1, Ordering::Relaxed)
     }
 
     fn is_retry_due(&self) -> bool {

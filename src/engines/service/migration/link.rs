@@ -62,7 +62,7 @@ fn lost() -> Problem {
     Problem::new(ProblemCode::TargetUnreachable, "the connection between the two hosts has ended or stalled")
 }
 
-pub(super) fn out_of_turn() -> Problem {
+pub(super) fn unexpected_message() -> Problem {
     failed("the other host has sent a message out of turn")
 }
 
@@ -131,7 +131,7 @@ impl Link<'_> {
         wanted: &Message,
         check: &dyn Fn() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        if self.receive(check)? == *wanted { Ok(()) } else { Err(out_of_turn()) }
+        if self.receive(check)? == *wanted { Ok(()) } else { Err(unexpected_message()) }
     }
 
     /// Fails if the link is lost.

@@ -9,7 +9,7 @@ use engine_protocol::{Fence, Hardware, RunConfig};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::Epoch;
 
-use super::link::{Link, Message, Pumps, out_of_turn, with_link};
+use super::link::{Link, Message, Pumps, unexpected_message, with_link};
 use crate::context::CallContext;
 use crate::engine::ServerDir;
 use crate::network::bridges;
@@ -78,7 +78,7 @@ impl Service {
         (fence, definition): (Fence, &RunConfig),
     ) -> Result<(), Problem> {
         let (server_dir, context, never_cancel) = (self.server_dirs.of(fence.vps), CallContext::default(), || Ok(()));
-        let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(out_of_turn()) };
+        let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
             receive_files(link, folder, machine.data_bytes)?;
@@ -114,7 +114,7 @@ impl Service {
         // Once the source has this message, only the log can give the machine back to it.
         self.fences.admit(fence).and(self.leases.allow_start(fence.vps))?;
         link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
-        let Message::Go(millis) = link.receive(&is_there)? else { return Err(out_of_turn()) };
+        let Message::Go(millis) = link.receive(&is_there)? else { return Err(unexpected_message()) };
         side.go_on()?;
         note_arrival(&server_dir, (fence.epoch, millis))
     }
@@ -170,11 +170,11 @@ fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Pro
                 file = Some(File::create_new(draft.join(name)).failed_to(what)?);
             }
             (Message::Part(bytes), Some(file)) => {
-                room = room.checked_sub(bytes.len() as u64).ok_or_else(out_of_turn)?;
+                room = room.checked_sub(bytes.len() as u64).ok_or_else(unexpected_message)?;
                 file.write_all(&bytes).failed_to(what)?;
             }
             (Message::FilesSent, _) => return Ok(()),
-            _ => return Err(out_of_turn()),
+            _ => return Err(unexpected_message()),
         }
     }
 }

@@ -189,7 +189,7 @@ impl EngineHost {
     /// Queries the engine service's capabilities and reports changes to the log. Returns whether
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
-        let _turn = self.surveying.lock().await;
+        let _guard = self.surveying.lock().await;
         let Ok(EngineResponse::Capabilities(capabilities)) = self.query(EngineRequest::Capabilities).await else {
             return Ok(false);
         };

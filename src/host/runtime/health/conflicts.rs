@@ -38,7 +38,7 @@ impl BackgroundTask for ConflictTask {
         let watched = watched_addresses(&self.shared.host.views().compute, this);
         lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
-        for (address, network) in next_turn(watched, self.last_asked) {
+        for (address, network) in next_batch(watched, self.last_asked) {
             self.last_asked = Some(address);
             by_network.entry(network).or_default().push(address);
         }
@@ -69,12 +69,12 @@ fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String
 }
 
 /// The addresses after the one that was asked last, and then those from the beginning.
-fn next_turn(watched: BTreeMap<IpAddr, String>, last_asked: Option<IpAddr>) -> Vec<(IpAddr, String)> {
-    let mut turn = Vec::from_iter(watched);
-    let done = turn.partition_point(|(address, _)| Some(*address) <= last_asked);
-    turn.rotate_left(done);
-    turn.truncate(ADDRESSES_PER_ROUND);
-    turn
+fn next_batch(watched: BTreeMap<IpAddr, String>, last_asked: Option<IpAddr>) -> Vec<(IpAddr, String)> {
+    let mut batch = Vec::from_iter(watched);
+    let done = batch.partition_point(|(address, _)| Some(*address) <= last_asked);
+    batch.rotate_left(done);
+    batch.truncate(ADDRESSES_PER_ROUND);
+    batch
 }
 
 #[cfg(test)]
@@ -84,13 +84,13 @@ mod tests {
     #[test]
     fn every_address_gets_its_turn_and_no_round_has_many() {
         let address = |last: u8| IpAddr::from([192, 0, 2, last]);
-        let turn = |count: u8, last_asked: Option<u8>| {
+        let batch = |count: u8, last_asked: Option<u8>| {
             let watched = (1..=count).map(|last| (address(last), "lan".to_owned())).collect();
-            Vec::from_iter(next_turn(watched, last_asked.map(address)).into_iter().map(|(asked, _)| asked))
+            Vec::from_iter(next_batch(watched, last_asked.map(address)).into_iter().map(|(asked, _)| asked))
         };
-        assert_eq!(turn(20, None), Vec::from_iter((1..=4).map(address)));
-        assert_eq!(turn(20, Some(18)), Vec::from_iter((19..=20).chain(1..=2).map(address)));
-        assert_eq!(turn(2, Some(2)), [1, 2].map(address));
-        assert!(turn(0, Some(2)).is_empty());
+        assert_eq!(batch(20, None), Vec::from_iter((1..=4).map(address)));
+        assert_eq!(batch(20, Some(18)), Vec::from_iter((19..=20).chain(1..=2).map(address)));
+        assert_eq!(batch(2, Some(2)), [1, 2].map(address));
+        assert!(batch(0, Some(2)).is_empty());
     }
 }

@@ -27,7 +27,7 @@ use crate::runtime::handle::HostHandle;
 /// How long a caller waits for other hosts, the wait for a turn included.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Callers that talk to other hosts at once: a host serves few bulk connections.
-const MAX_TURNS: usize = 2;
+const MAX_PERMITS: usize = 2;
 /// Attempts to hand a new key to a host, which may be busy.
 const ATTEMPTS: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
@@ -39,7 +39,7 @@ const NOT_HERE: &str = "only hosts that may vote keep passwords, and this one ma
 pub(crate) struct Vault {
     pub(super) host: Arc<HostHandle>,
     store: Arc<Mutex<KeyStore>>,
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Secrets for Vault {
@@ -59,7 +59,7 @@ impl Secrets for Vault {
             let Sealed { key: id, bytes } = sealed;
             let mut key = self.on_disk(move |store| Ok(store.get(id))).await?;
             if key.is_none() {
-                let _turn = self.turns.acquire().await?;
+                let _permit = self.permits.acquire().await?;
                 key = self.fetch(&BTreeSet::from([id])).await.remove(&id);
             }
             let key =
@@ -73,7 +73,7 @@ impl Secrets for Vault {
 impl Vault {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>) -> Self {
         let store = Arc::new(Mutex::new(KeyStore::new(config)));
-        Self { host, store, turns: Arc::new(Semaphore::new(MAX_TURNS)) }
+        Self { host, store, permits: Arc::new(Semaphore::new(MAX_PERMITS)) }
     }
 
     /// Answers another host; `None` if the request is not about keys. It may block.
@@ -183,7 +183,7 @@ impl Vault {
     /// Sends a new key to all keepers, and returns when a majority of the voters has it: then it
     /// survives whatever its event survives.
     async fn share(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
-        let _turn = self.turns.acquire().await?;
+        let _permit = self.permits.acquire().await?;
         let mut answers = FuturesUnordered::new();
         for host in self.other_key_holders() {
             answers.push(tokio::spawn(timeout(TIMEOUT, self.clone().hand_over(host, id, key))));
