@@ -15,7 +15,7 @@ use log_format::event::Problem;
 use self::hooks::Hooks;
 use super::{ServerDirs, Service, folder};
 use crate::network::filter::PortFiles;
-use crate::network::routing::announced::{Announced, Term};
+use crate::network::routing::announced::{Announced, Validity};
 use crate::network::routing::{self, Kernel, tunnels};
 use crate::network::sockets;
 use crate::process::since_boot;
@@ -145,7 +145,7 @@ impl Service {
                 let bridge = claim.bridge.clone()?;
                 Some((
                     claim.address,
-                    if *end == Duration::MAX { Term::Open(bridge) } else { Term::Until(*end) },
+                    if *end == Duration::MAX { Validity::Open(bridge) } else { Validity::Until(*end) },
                 ))
             });
             let problem = announced.follow(routes.collect()).err();

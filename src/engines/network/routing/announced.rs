@@ -22,7 +22,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
 /// For how long an address is announced.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Term {
+pub(crate) enum Validity {
     /// While its server runs on this bridge.
     Open(String),
     /// Until this time of the boot clock.
@@ -31,10 +31,10 @@ pub(crate) enum Term {
 
 /// The routes that this service has last written, and when; `None`: the table is unknown.
 #[derive(Default)]
-pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Term>, Instant)>);
+pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Validity>, Instant)>);
 
 impl Announced {
-    pub(crate) fn follow(&mut self, wanted: BTreeMap<IpAddr, Term>) -> Result<(), Problem> {
+    pub(crate) fn follow(&mut self, wanted: BTreeMap<IpAddr, Validity>) -> Result<(), Problem> {
         if self.0.as_ref().is_some_and(|(last, at)| {
             *last == wanted && (wanted.is_empty() || at.elapsed() < REPAIR_INTERVAL)
         }) {
@@ -53,7 +53,7 @@ impl Announced {
         let seconds = |end: Duration| end.saturating_sub(since_boot()).as_secs().max(1);
         let last_end = wanted
             .values()
-            .filter_map(|term| if let Term::Until(end) = term { Some(*end) } else { None })
+            .filter_map(|validity| if let Validity::Until(end) = validity { Some(*end) } else { None })
             .max();
         let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
         if let Some(left) = last_end.map(seconds) {
@@ -63,11 +63,11 @@ impl Announced {
             lines.push(format!("link set dev {LEASE_DEVICE} up"));
             lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {left} preferred_lft {left}"));
         }
-        for (address, term) in &wanted {
-            let way = match term {
-                Term::Open(bridge) => bridge.clone(),
-                Term::Until(end) if address.is_ipv6() => format!("{LEASE_DEVICE} expires {}", seconds(*end)),
-                Term::Until(_) => LEASE_DEVICE.to_owned(),
+        for (address, validity) in &wanted {
+            let way = match validity {
+                Validity::Open(bridge) => bridge.clone(),
+                Validity::Until(end) if address.is_ipv6() => format!("{LEASE_DEVICE} expires {}", seconds(*end)),
+                Validity::Until(_) => LEASE_DEVICE.to_owned(),
             };
             lines.push(format!("route replace {address} table {TABLE} proto static dev {way}"));
         }

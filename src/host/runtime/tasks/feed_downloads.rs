@@ -72,7 +72,7 @@ pub(crate) struct FeedDownloadTask {
     keys: BTreeMap<String, SharedKey>,
     tried: BTreeMap<Text, Tried>,
     /// The term of this leader, and when it began.
-    office: Option<(Option<Term>, Timestamp)>,
+    leader_since: Option<(Option<Term>, Timestamp)>,
 }
 
 impl BackgroundTask for FeedDownloadTask {
@@ -81,8 +81,8 @@ impl BackgroundTask for FeedDownloadTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let term = self.host.overview().as_ref().map(|overview| overview.term);
-        let office = self.office.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
-        self.office = Some(office);
+        let leader_since = self.leader_since.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
+        self.leader_since = Some(leader_since);
         let feeds: BTreeMap<Text, Feed> =
             self.host.views().feeds.iter().map(|(name, feed)| (name.clone(), feed.clone())).collect();
         self.tried.retain(|name, tried| feeds.get(name).is_some_and(|feed| feed.url == tried.url));
@@ -98,7 +98,7 @@ impl BackgroundTask for FeedDownloadTask {
             }
             tried.wait = tried.wait.max(feed.waits_until());
             let goes_on = tried.begun.as_ref().and_then(|begun| begun.goes_on);
-            if goes_on.or(feed.due(tried.at, office.1)).is_some_and(|due| due <= self.now()) {
+            if goes_on.or(feed.due(tried.at, leader_since.1)).is_some_and(|due| due <= self.now()) {
                 let result = self.open_and_download(name, feed, &mut tried).await;
                 tried.at = Some(self.now());
                 if let Some(result) = result.transpose() {
@@ -114,7 +114,7 @@ impl BackgroundTask for FeedDownloadTask {
 impl FeedDownloadTask {
     pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, vault: Vault, config: &Config) -> Self {
         let (outside, keys) = (config.outside.clone(), config.feed_keys.clone());
-        Self { host, files, vault, outside, keys, tried: BTreeMap::new(), office: None }
+        Self { host, files, vault, outside, keys, tried: BTreeMap::new(), leader_since: None }
     }
 
     fn now(&self) -> Timestamp {
