@@ -132,7 +132,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let take_orders = move || {
         for stream in listener.incoming().flatten() {
             let _asked_again =
-                answer(&stream, &shared, program).map(|has_news| has_news.then(|| waker.unpark()));
+                answer(&stream, &shared, program).map(|has_changes| has_changes.then(|| waker.unpark()));
         }
     };
     thread::Builder::new().spawn(take_orders).failed_to("start a thread")?;
@@ -151,8 +151,8 @@ fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new = held(state).classifier_ids() != classifier.as_ref();
     let found = classifier.as_ref().filter(|_| is_new).and_then(Classifier::find);
-    let (has_news, findings) = held(state).order(orders, found, since_boot());
-    write_line(stream, &Answer { findings, program }).map(|()| has_news)
+    let (has_changes, findings) = held(state).order(orders, found, since_boot());
+    write_line(stream, &Answer { findings, program }).map(|()| has_changes)
 }
 
 /// Makes and removes probe ports. That starts programs, which a hung disk holds up, so the lock is
@@ -177,7 +177,7 @@ fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
         }
         let in_doubt = held(state).networks_in_doubt(since_boot());
         for network in taps.networks_with_traffic(&in_doubt) {
-            held(state).hear_traffic(&network, since_boot());
+            held(state).note_traffic(&network, since_boot());
         }
         thread::park_timeout(MAINTENANCE_INTERVAL);
     }

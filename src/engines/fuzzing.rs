@@ -17,9 +17,9 @@ pub fn agent(bytes: &[u8]) {
     let mut stream = bytes;
     while let Ok(answer) = agent::read_answer(&mut stream) {
         match answer {
-            Ok(told) => {
-                let ending = Ending::read(&told).ok().flatten().unwrap_or_default();
-                let part = agent::decoded(&told, "buf-b64").unwrap_or_default();
+            Ok(response) => {
+                let ending = Ending::read(&response).ok().flatten().unwrap_or_default();
+                let part = agent::decoded(&response, "buf-b64").unwrap_or_default();
                 assert!(ending.output.len() + ending.errors.len() + part.len() <= bytes.len());
             }
             Err(why) => assert!(!agent::refusal(&why).detail.contains(char::is_control)),

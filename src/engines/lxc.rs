@@ -150,10 +150,10 @@ impl VpsEngine for Lxc {
         // Several subvolumes show one moment only if nothing writes between their snapshots.
         let volume = store.volume(server_dir.vps)?;
         let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
-        let listener = audio::Listener::default();
+        let listener = audio::AudioDetector::default();
         let has_call = || {
             may_go_on
-                && container.as_ref().and_then(Container::init).is_some_and(|init| listener.hears(&init))
+                && container.as_ref().and_then(Container::init).is_some_and(|init| listener.has_traffic(&init))
         };
         if has_call() {
             return store.snapshot(server_dir.vps, point, None, context);

@@ -72,7 +72,7 @@ impl State {
         classifier: Option<Classifier>,
         now: Duration,
     ) -> (bool, Findings) {
-        let has_news = orders.networks != self.orders.networks || classifier.is_some();
+        let has_changes = orders.networks != self.orders.networks || classifier.is_some();
         if let Some(classifier) = classifier {
             self.ports.keys().for_each(|port| drop(classifier.guard_probe(*port)));
             self.classifier = Some(classifier);
@@ -88,7 +88,7 @@ impl State {
             let own = port.map(|port| port.own).unwrap_or_default();
             (path.has_address, path.is_gateway) = (own.has_address, own.is_gateway);
         }
-        (has_news, findings)
+        (has_changes, findings)
     }
 
     fn pass_orders_on(&mut self, now: Duration) {
@@ -151,7 +151,7 @@ impl State {
         ports.map(|port| (port.network.clone(), port.mac)).collect()
     }
 
-    pub(super) fn hear_traffic(&mut self, network: &str, now: Duration) {
+    pub(super) fn note_traffic(&mut self, network: &str, now: Duration) {
         self.agent.hear_traffic(network, now);
     }
 

@@ -14,20 +14,20 @@ const SAMPLE_TIME: Duration = Duration::from_millis(70);
 
 /// Listens to one container, as often as its caller needs to know.
 #[derive(Default)]
-pub(super) struct Listener {
+pub(super) struct AudioDetector {
     /// The count of datagrams that has stood still for a whole sample.
     silent_at: Cell<Option<u64>>,
 }
 
-impl Listener {
+impl AudioDetector {
     /// Whether the network of this process sends, receives or forwards a datagram during a short
     /// wait. If none has passed since an earlier silence, the answer needs no wait.
-    pub(super) fn hears(&self, init: &Process) -> bool {
+    pub(super) fn has_traffic(&self, init: &Process) -> bool {
         let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
-        self.moves(count, || thread::sleep(SAMPLE_TIME))
+        self.counter_advances(count, || thread::sleep(SAMPLE_TIME))
     }
 
-    fn moves(&self, count: impl Fn() -> Option<u64>, wait: impl FnOnce()) -> bool {
+    fn counter_advances(&self, count: impl Fn() -> Option<u64>, wait: impl FnOnce()) -> bool {
         let before = count();
         if before.is_some() && before == self.silent_at.get() {
             return false;
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn only_an_unbroken_silence_spares_the_wait() {
-        let (listener, count) = (Listener::default(), Cell::new(7));
+        let (listener, count) = (AudioDetector::default(), Cell::new(7));
         // Whether it hears, and whether it has waited, if so many datagrams pass during a wait.
         let listen = |passing: u64| {
             let mut has_waited = false;
@@ -65,7 +65,7 @@ mod tests {
                 has_waited = true;
                 count.set(count.get() + passing);
             };
-            (listener.moves(|| Some(count.get()), wait), has_waited)
+            (listener.counter_advances(|| Some(count.get()), wait), has_waited)
         };
         assert_eq!([listen(0), listen(0)], [(false, true), (false, false)]);
         count.set(8);

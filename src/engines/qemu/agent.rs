@@ -172,17 +172,17 @@ pub(crate) struct Ending {
 
 impl Ending {
     /// Reads the answer to `guest-exec-status`; `None`: the command still runs.
-    pub(crate) fn read(told: &Value) -> Result<Option<Self>, Problem> {
-        let is_set = |name| told.get(name) == Some(&json!(true));
+    pub(crate) fn read(response: &Value) -> Result<Option<Self>, Problem> {
+        let is_set = |name| response.get(name) == Some(&json!(true));
         if !is_set("exited") {
             return Ok(None);
         }
-        let number = |name| told.get(name).and_then(Value::as_u64);
+        let number = |name| response.get(name).and_then(Value::as_u64);
         let code = number("exitcode").or(number("signal").map(|signal| signal.saturating_add(128)));
         Ok(Some(Self {
             code: code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX),
-            output: decoded(told, "out-data")?,
-            errors: decoded(told, "err-data")?,
+            output: decoded(response, "out-data")?,
+            errors: decoded(response, "err-data")?,
             is_cut: is_set("out-truncated") || is_set("err-truncated"),
         }))
     }

@@ -51,11 +51,11 @@ pub(super) fn remove_spoilt(disk: &Path) -> Result<(), Problem> {
         let mut command = program::command("qemu-img");
         program::run(command.args(words).args(["-f", "qcow2"]).arg(disk).args(name), &CallContext::default())
     };
-    let told: Value =
+    let response: Value =
         serde_json::from_str(&run(&["info", "--output=json"], None)?).failed_to("read what qemu-img says")?;
     let is_spoilt =
         |bitmap: &&Value| bitmap.get("flags").into_iter().flat_map(items).any(|flag| flag == "in-use");
-    let spoilt = told.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_spoilt);
+    let spoilt = response.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_spoilt);
     let mut names = spoilt.filter_map(|bitmap| bitmap.get("name")?.as_str());
     names.try_for_each(|name| run(&["bitmap", "--remove"], Some(name)).map(drop))
 }

@@ -142,9 +142,9 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).failed_to(what)?;
     fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).failed_to(what)?;
 
-    let told = ask(&folder, &["info", "-f", format], context)?;
-    check_is_one_file(&told)?;
-    let size = told.get("virtual-size").and_then(Value::as_u64).unwrap_or(u64::MAX);
+    let response = ask(&folder, &["info", "-f", format], context)?;
+    check_is_one_file(&response)?;
+    let size = response.get("virtual-size").and_then(Value::as_u64).unwrap_or(u64::MAX);
     if let Some(most) = disk_bytes.filter(|most| *most < size) {
         return Err(too_large_for(most));
     }
@@ -173,16 +173,16 @@ fn format_of(form: Form) -> Result<&'static str, Problem> {
 }
 
 /// Refuses a disk of which a part is in another file.
-fn check_is_one_file(told: &Value) -> Result<(), Problem> {
-    let data = |name: &str| told.pointer(&format!("/format-specific/data/{name}"));
+fn check_is_one_file(response: &Value) -> Result<(), Problem> {
+    let data = |name: &str| response.pointer(&format!("/format-specific/data/{name}"));
     let mut extents = data("extents").and_then(Value::as_array).into_iter().flatten();
     let is_one_file = extents.all(|extent| extent.get("filename") == Some(&json!(SOURCE)))
         && data("create-type").is_none_or(|kind| kind == "monolithicSparse" || kind == "streamOptimized");
-    let flaw = if told.get("backing-filename").is_some() {
+    let flaw = if response.get("backing-filename").is_some() {
         "has a backing file"
     } else if !is_one_file || data("data-file").is_some() {
         "names other files"
-    } else if told.get("encrypted") == Some(&json!(true)) {
+    } else if response.get("encrypted") == Some(&json!(true)) {
         "is encrypted"
     } else {
         return Ok(());

@@ -156,10 +156,10 @@ impl Side {
         self.qmp.ask("migrate-set-parameters", json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}))?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
         self.until(check, |qmp| {
-            let told = progress(qmp)?;
-            let passes = told.pointer("/ram/dirty-sync-count").and_then(Value::as_u64).unwrap_or(0);
+            let response = progress(qmp)?;
+            let passes = response.pointer("/ram/dirty-sync-count").and_then(Value::as_u64).unwrap_or(0);
             let wanted = PAUSE_MILLIS.1.min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
-            if has_status(&told, "pre-switchover") {
+            if has_status(&response, "pre-switchover") {
                 return Ok(true);
             } else if MAX_PASSES < passes {
                 return Err(failed("the machine changes its memory faster than that can be copied"));
@@ -225,16 +225,16 @@ pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
 
 /// What QEMU says of a migration that has not failed.
 fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
-    let told = qmp.ask("query-migrate", json!({}))?;
-    if has_status(&told, "failed") || has_status(&told, "cancelled") {
-        let why = told.get("error-desc").and_then(Value::as_str).unwrap_or("it names no cause");
+    let response = qmp.ask("query-migrate", json!({}))?;
+    if has_status(&response, "failed") || has_status(&response, "cancelled") {
+        let why = response.get("error-desc").and_then(Value::as_str).unwrap_or("it names no cause");
         return Err(failed(format!("QEMU cannot copy the memory: {why}")));
     }
-    Ok(told)
+    Ok(response)
 }
 
-fn has_status(told: &Value, status: &str) -> bool {
-    told.get("status").is_some_and(|own| own == status)
+fn has_status(response: &Value, status: &str) -> bool {
+    response.get("status").is_some_and(|own| own == status)
 }
 
 /// Whether the QEMU of an arriving machine is there, and has let the machine run.
@@ -253,8 +253,8 @@ pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
     let Some(machine) = Machine::find(server_dir) else { return Ok(()) };
     let connect = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT);
     connect()?.ask("migrate_cancel", json!({}))?;
-    let told = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
-    wait_for(jobs::TIMEOUT, || !told().is_ok_and(|told| has_status(&told, "cancelling")));
+    let response = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
+    wait_for(jobs::TIMEOUT, || !response().is_ok_and(|response| has_status(&response, "cancelling")));
     let ended = jobs::end(&connect, JOB);
     if !is_held(server_dir) {
         // QEMU continues the machine by itself a moment later, unless all of it was sent.

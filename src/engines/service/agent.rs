@@ -107,11 +107,11 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
             return agent.execute("guest-exec", kill).and(Err(failed("the session was cut")));
         }
         // The agent refuses this command while a snapshot has frozen the file systems.
-        let told = match agent.ask("guest-exec-status", json!({"pid": process}))? {
+        let response = match agent.ask("guest-exec-status", json!({"pid": process}))? {
             Err(why) if why.contains("disabled") => continue,
-            told => told.map_err(|why| refusal(&why))?,
+            response => response.map_err(|why| refusal(&why))?,
         };
-        if let Some(ending) = Ending::read(&told)? {
+        if let Some(ending) = Ending::read(&response)? {
             return Ok(ending);
         }
     }

@@ -30,7 +30,7 @@ struct Round {
 pub(super) struct Announcer {
     /// The next round of each server that has one.
     rounds: Mutex<BTreeMap<VpsId, Round>>,
-    has_news: Condvar,
+    changed: Condvar,
 }
 
 impl Announcer {
@@ -44,7 +44,7 @@ impl Announcer {
 
     pub(super) fn enqueue(&self, vps: VpsId) {
         held(&self.rounds).insert(vps, Round { number: 0, due_at: since_boot() });
-        self.has_news.notify_one();
+        self.changed.notify_one();
     }
 
     fn await_round(&self) -> (VpsId, Round) {
@@ -58,9 +58,9 @@ impl Announcer {
             let pause = rounds.values().map(|round| round.due_at.saturating_sub(now)).min();
             rounds = match pause {
                 Some(pause) => {
-                    self.has_news.wait_timeout(rounds, pause).unwrap_or_else(PoisonError::into_inner).0
+                    self.changed.wait_timeout(rounds, pause).unwrap_or_else(PoisonError::into_inner).0
                 }
-                None => self.has_news.wait(rounds).unwrap_or_else(PoisonError::into_inner),
+                None => self.changed.wait(rounds).unwrap_or_else(PoisonError::into_inner),
             };
         }
     }

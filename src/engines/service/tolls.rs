@@ -32,7 +32,7 @@ impl Service {
         let run = self.runs.live().remove(&vps).ok_or_else(|| missing("the server does not run"))?;
         let server_dir = self.server_dirs.of(vps);
         let mut outcome =
-            tell_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
+            notify_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
         let is_own =
             |own: &&EndingRequest| definition.addresses().any(|card| card.address.addr() == own.own.ip());
         let inward =
@@ -57,7 +57,7 @@ impl Service {
 }
 
 /// Sends from outside the guest, whose root could otherwise hold the packets back.
-fn tell_carriers(
+fn notify_carriers(
     server_dir: &ServerDir,
     definition: &RunConfig,
     requests: &[EndingRequest],

@@ -213,13 +213,13 @@ fn fold_and_save(
 ) -> anyhow::Result<fold::Seen> {
     let (from, now) = (folded.applied(), || clocks.now().monotonic);
     tracing::info!(saved = %from, %commit, "folding the log from its checkpoint or saved state");
-    let (mut progress, mut tell_at, mut save_at) =
+    let (mut progress, mut next_report, mut save_at) =
         (Progress::default(), now() + PROGRESS_INTERVAL, now() + SAVE_AFTER.0);
     let mut report = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
         progress.note(now(), format_args!("reading the log: entry {index} of {commit}, {percent} %"));
-        if tell_at <= now() {
-            tell_at = now() + PROGRESS_INTERVAL;
+        if next_report <= now() {
+            next_report = now() + PROGRESS_INTERVAL;
             tracing::info!(entry = %index, %commit, percent, "reading the log");
         }
     };

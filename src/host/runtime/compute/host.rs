@@ -204,8 +204,8 @@ impl EngineHost {
         else {
             return Ok(());
         };
-        let is_news = self.host.views().compute.is_capacity_unrecorded(self.local_host_id(), &capacity);
-        if is_news { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
+        let has_changed = self.host.views().compute.is_capacity_unrecorded(self.local_host_id(), &capacity);
+        if has_changed { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
     }
 
     pub(super) async fn report_capabilities(&self, capabilities: Option<HostCapabilities>) -> Result<(), String> {

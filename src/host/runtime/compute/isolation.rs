@@ -28,7 +28,7 @@ pub(crate) struct IsolationTask {
     /// When to list the machine's addresses again, by the monotonic clock.
     next_listing: Duration,
     /// What this host has dropped from the servers of others, and has written into its log.
-    told: BTreeSet<(VpsId, Filtered)>,
+    reported: BTreeSet<(VpsId, Filtered)>,
 }
 
 impl BackgroundTask for IsolationTask {
@@ -63,7 +63,7 @@ impl BackgroundTask for IsolationTask {
 
 impl IsolationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, answered: None, next_listing: Duration::ZERO, told: BTreeSet::new() }
+        Self { engines, answered: None, next_listing: Duration::ZERO, reported: BTreeSet::new() }
     }
 
     async fn isolate_and_report(&mut self) -> Result<(), String> {
@@ -77,8 +77,8 @@ impl IsolationTask {
         let answer = self.engines.query(EngineRequest::Guard(guard)).await;
         let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else { return Ok(()) };
         self.warn_of_foreign_servers(&guarded);
-        let news = self.news_in(&guarded, &found);
-        if news.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(news)).await }
+        let changes = self.new_findings(&guarded, &found);
+        if changes.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(changes)).await }
     }
 
     /// Tells the cluster the addresses under which guests of other hosts could reach this one. The
@@ -137,13 +137,13 @@ impl IsolationTask {
             let Some(vps) = foreign else { continue };
             for packet in report.packets.iter().copied() {
                 dropped.insert((vps.id, packet));
-                if !self.told.contains(&(vps.id, packet)) {
+                if !self.reported.contains(&(vps.id, packet)) {
                     let to = packet.value().unwrap_or_default();
                     tracing::warn!(server = %vps.profile.name, %to, "dropped; `palisade network set --reach` opens it");
                 }
             }
         }
-        self.told = dropped;
+        self.reported = dropped;
     }
 
     fn wanted(&self) -> Isolation {
@@ -166,7 +166,7 @@ impl IsolationTask {
     }
 
     /// The servers of this host for which the log should get another list of filtered packets.
-    fn news_in(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
+    fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(VpsId, Vec<Filtered>)> {
         let (host, now) = (&self.engines.host, self.engines.host.clocks.now().wall);
         let compute = &host.views().compute;
         let own = compute.servers().filter(|vps| vps.place.host == host.identity.host);

@@ -49,7 +49,7 @@ impl EngineHost {
         } else {
             LeaseAbsence::Stopped(self.long_lease_seconds)
         };
-        self.tell(|reconciler, _, _| reconciler.leave(absence));
+        self.apply_result(|reconciler, _, _| reconciler.leave(absence));
         drop(
             timeout(LEAVE_TIMEOUT, self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())))
                 .await,
@@ -95,7 +95,7 @@ impl EngineHost {
         if self.host.leader().is_none() {
             return false;
         }
-        self.tell(|reconciler, _, _| reconciler.copy_last_writes());
+        self.apply_result(|reconciler, _, _| reconciler.copy_last_writes());
         let is_asked = self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
         while is_asked && self.host.leader().is_some() {
             if !self.host.views().compute.awaits_last_copies(self.local_host_id()) {

@@ -46,7 +46,7 @@ impl EngineHost {
     }
 
     /// The same for a result, which wakes the task and all that wait for the reconciler.
-    pub(super) fn tell(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
+    pub(super) fn apply_result(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
         self.reconcile(call);
         self.results.send_replace(());
     }
@@ -55,7 +55,7 @@ impl EngineHost {
     pub(super) async fn wait_for<T>(&self, mut answer: impl FnMut(&mut Reconciler) -> Option<T>) -> T {
         let mut results = self.results.subscribe();
         let mut first = None;
-        self.tell(|reconciler, _, _| first = answer(reconciler));
+        self.apply_result(|reconciler, _, _| first = answer(reconciler));
         loop {
             if let Some(answer) =
                 first.take().or_else(|| self.reconcile(|reconciler, _, _| answer(reconciler)))
@@ -71,7 +71,7 @@ impl EngineHost {
     /// a pairing, and its link may still be down.
     async fn servers_at_site(&self, site: &str) -> Vec<VpsId> {
         loop {
-            match self.tell_site(site, Vec::new()).await {
+            match self.notify_site(site, Vec::new()).await {
                 Err(problem) if problem.code == ProblemCode::TargetUnreachable => sleep(SITE_PAUSE).await,
                 answer => return answer.into_iter().flatten().map(|(vps, _)| vps).collect(),
             }
@@ -136,7 +136,7 @@ impl ReconcilerTask {
                 let name = planned.name.clone();
                 let action = tokio::spawn(async move {
                     let report = actions::run(&engines, &planned).await;
-                    engines.tell(|reconciler, _, _| reconciler.ended(&planned.name, report.as_ref()));
+                    engines.apply_result(|reconciler, _, _| reconciler.ended(&planned.name, report.as_ref()));
                 });
                 self.running.insert(name, action);
             }
@@ -145,25 +145,25 @@ impl ReconcilerTask {
                 let answer = engines.query(EngineRequest::Observe).await;
                 let running =
                     if let Ok(EngineResponse::Running(running)) = answer { Some(running) } else { None };
-                engines.tell(|reconciler, at, effects| reconciler.observed(at, running.as_deref(), effects));
+                engines.apply_result(|reconciler, at, effects| reconciler.observed(at, running.as_deref(), effects));
             })),
             Effect::Confirm => drop(tokio::spawn(async move {
                 let is_confirmed = engines.host.confirm().await.is_some();
                 engines
-                    .tell(|reconciler, at, effects| reconciler.leases.confirmed(at, is_confirmed, effects));
+                    .apply_result(|reconciler, at, effects| reconciler.leases.confirmed(at, is_confirmed, effects));
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
                 let answer = engines.query(request).await;
-                engines.tell(|reconciler, at, effects| reconciler.leases.granted(at, answer, effects));
+                engines.apply_result(|reconciler, at, effects| reconciler.leases.granted(at, answer, effects));
             })),
             Effect::AskSite(site) => drop(tokio::spawn(async move {
                 let answer = tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
                 let taken_over = answer.unwrap_or_default();
-                engines.tell(|reconciler, at, _| reconciler.site_answered(at, &site, taken_over));
+                engines.apply_result(|reconciler, at, _| reconciler.site_answered(at, &site, taken_over));
             })),
             Effect::AskStandbys(seconds, asked) => drop(tokio::spawn(async move {
                 let promised = engines.ask_for_promises(seconds, asked).await;
-                engines.tell(|reconciler, at, effects| reconciler.leases.promised(at, &promised, effects));
+                engines.apply_result(|reconciler, at, effects| reconciler.leases.promised(at, &promised, effects));
             })),
             // A report that is lost is made again after the next renewal.
             Effect::Report(report) => drop(tokio::spawn(async move { engines.report(report).await })),

@@ -10,48 +10,48 @@ use projections::plan::firewall::AtSystem;
 use sensors::{BlockChange, Reach};
 
 /// What has no end in the kernel is checked for so long. Each convergence tells of it again.
-const UNTIL_TOLD_AGAIN: Duration = Duration::from_secs(600);
+const UNTIL_RESENT: Duration = Duration::from_secs(600);
 /// The only length of a blocked IPv6 network that sensors check.
 const CHECKED_PREFIX_LENGTH: u8 = 64;
 
 /// What these changes mean for the sensors.
 pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
-    let mut news = Vec::new();
+    let mut block_changes = Vec::new();
     for change in changes {
         match *change {
             Change::Block { address, lasts } | Change::Provisional { address, lasts } => {
-                news.push(BlockChange::Began(address, Reach::Signalling, lasts));
+                block_changes.push(BlockChange::Began(address, Reach::Signalling, lasts));
             }
-            Change::SoftBlock { address, lasts } => news.push(BlockChange::Began(address, Reach::Sip, lasts)),
+            Change::SoftBlock { address, lasts } => block_changes.push(BlockChange::Began(address, Reach::Sip, lasts)),
             Change::Unblock { address } => {
-                news.extend([Reach::Signalling, Reach::Sip].map(|reach| BlockChange::Ended(address, reach)));
+                block_changes.extend([Reach::Signalling, Reach::Sip].map(|reach| BlockChange::Ended(address, reach)));
             }
             Change::BlockPort { address, port, lasts } => {
-                news.push(BlockChange::Began(address, Reach::Port(port), lasts));
+                block_changes.push(BlockChange::Began(address, Reach::Port(port), lasts));
             }
-            Change::UnblockPorts { address } => news.push(BlockChange::PortsEnded(address)),
+            Change::UnblockPorts { address } => block_changes.push(BlockChange::PortsEnded(address)),
             Change::BlockAtSystem { at, lasts } => {
-                news.push(BlockChange::Began(at.source, reach_of(at), lasts))
+                block_changes.push(BlockChange::Began(at.source, reach_of(at), lasts))
             }
-            Change::UnblockAtSystem(at) => news.push(BlockChange::Ended(at.source, reach_of(at))),
-            Change::Spare { phone, system, .. } => news.push(BlockChange::Spared(phone, system)),
-            Change::EndSparing { phone, system } => news.push(BlockChange::NotSpared(phone, system)),
-            Change::Deny(network) => news.extend(single(&network).map(|source| began(source, Reach::Denied))),
+            Change::UnblockAtSystem(at) => block_changes.push(BlockChange::Ended(at.source, reach_of(at))),
+            Change::Spare { phone, system, .. } => block_changes.push(BlockChange::Spared(phone, system)),
+            Change::EndSparing { phone, system } => block_changes.push(BlockChange::NotSpared(phone, system)),
+            Change::Deny(network) => block_changes.extend(single(&network).map(|source| began(source, Reach::Denied))),
             Change::Undeny(network) => {
-                news.extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied)))
+                block_changes.extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied)))
             }
             Change::BlockNet(network) => {
-                news.extend(checked_prefix(&network).map(|source| began(source, Reach::Network)))
+                block_changes.extend(checked_prefix(&network).map(|source| began(source, Reach::Network)))
             }
             Change::UnblockNet(network) => {
-                news.extend(checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
+                block_changes.extend(checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
             }
             Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {}
             Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => {}
             Change::Allow(_) | Change::Disallow(_) => {}
         }
     }
-    news
+    block_changes
 }
 
 /// All that the kernel holds after a convergence. If the sensors have no room for all, denied
@@ -94,5 +94,5 @@ fn checked_prefix(network: &IpNet) -> Option<IpAddr> {
 }
 
 const fn began(source: IpAddr, reach: Reach) -> BlockChange {
-    BlockChange::Began(source, reach, UNTIL_TOLD_AGAIN)
+    BlockChange::Began(source, reach, UNTIL_RESENT)
 }

@@ -477,9 +477,9 @@ impl FirewallWorker {
                     taken = Taken::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
-                    let news = block_change::of_changes(&dropped);
-                    if !news.is_empty() && matches!(firewall.mode(), Enforcement::Enforcing { .. }) {
-                        self.block_feed.send(&BlockUpdate::Checked(news.into()));
+                    let block_changes = block_change::of_changes(&dropped);
+                    if !block_changes.is_empty() && matches!(firewall.mode(), Enforcement::Enforcing { .. }) {
+                        self.block_feed.send(&BlockUpdate::Checked(block_changes.into()));
                     }
                     self.end_flows(&dropped);
                 }

@@ -91,15 +91,15 @@ impl BackgroundTask for CallTask {
         };
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
-            let news = sensors.calls.judge_tolls(settings);
+            let actions = sensors.calls.judge_tolls(settings);
             if expires || !matches!(written, Ok(false)) {
-                (tidy(&host, &sensors, expires).and(written), news)
+                (tidy(&host, &sensors, expires).and(written), actions)
             } else {
-                (written, news)
+                (written, actions)
             }
         });
-        let (written, news) = writing.await.unwrap_or((Ok(false), Vec::new()));
-        self.tolls.act(&self.host, &self.engines, news);
+        let (written, actions) = writing.await.unwrap_or((Ok(false), Vec::new()));
+        self.tolls.act(&self.host, &self.engines, actions);
         match written {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,

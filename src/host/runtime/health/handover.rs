@@ -12,5 +12,5 @@ mod phones;
 pub(crate) mod task;
 
 pub(super) use self::exchange::Stores;
-pub(super) use self::messages::{Asked, Told};
-pub(super) use self::phones::{Exported, Knowledge, export};
+pub(super) use self::messages::{FilesRequest, FilesResponse};
+pub(super) use self::phones::{Exported, PhoneStateCache, export};

@@ -78,7 +78,7 @@ struct Watched {
 impl Watched {
     /// Counts the traffic that the server has served as an answer, if it fits its check. Returns
     /// the port of that traffic if the check is left to the host.
-    fn hear(&mut self, vps: &Vps, summary: &Summary, now: Now) -> Option<u16> {
+    fn note_traffic(&mut self, vps: &Vps, summary: &Summary, now: Now) -> Option<u16> {
         let (chosen, (at, port)) = (VpsOption::check(&vps.profile.options), summary.served?);
         if matches!(chosen, None | Some(HealthCheckSetting::Off)) || chosen == Some(&HealthCheckSetting::Sip(port)) {
             self.watch.served(now.wall.since(at), now.monotonic);
@@ -152,7 +152,7 @@ impl BackgroundTask for ServiceMonitor {
         let poll = self.poll(liveness.as_ref(), &log_since);
         let is_starting =
             poll.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
-                || log_since.keys().any(|id| self.shared.knowledge().awaits(*id));
+                || log_since.keys().any(|id| self.shared.phone_states().awaits(*id));
         let interval = if is_starting { POLL_INTERVAL_WHILE_STARTING } else { POLL_INTERVAL };
         self.last_poll = (revision, began + interval);
         self.sensors.gaps.note_failing_checks(failing_checks(&poll.facts.servers));
@@ -187,7 +187,7 @@ impl ServiceMonitor {
         let host = &self.shared.host;
         let arrived = {
             let compute = &host.views().compute;
-            self.shared.knowledge().take_arrived(compute, host.identity.host, host.clocks.now().monotonic)
+            self.shared.phone_states().take_arrived(compute, host.identity.host, host.clocks.now().monotonic)
         };
         for (id, bytes) in arrived {
             let arrival = arrival_of(&host.views().compute, id, host.clocks.now().wall);
@@ -211,8 +211,8 @@ impl ServiceMonitor {
         self.poll_systems(blocks, &mut poll);
         poll.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
         poll.reports
-            .extend(liveness.into_iter().flat_map(|liveness| pool_news(compute, cluster.this, &liveness.pools)));
-        poll.reports.extend(mounts::news(compute, cluster.this));
+            .extend(liveness.into_iter().flat_map(|liveness| pool_changes(compute, cluster.this, &liveness.pools)));
+        poll.reports.extend(mounts::changes(compute, cluster.this));
         poll.facts.foreign_machines = lock(&shared.foreign_machines).clone();
         poll.facts.authority_ends = host.state.certificates.borrow().ends;
         poll.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &poll.facts);
@@ -262,7 +262,7 @@ impl ServiceMonitor {
         }
         watched.is_awaited = check.is_none() && is_new_at_site(compute, vps, run);
         watched.watch.note_phones(phones_of(compute, vps, own, &summary));
-        let heard_on = watched.hear(vps, &summary, now);
+        let heard_on = watched.note_traffic(vps, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
             poll.health_checks.extend(due.and_then(|check| health_check(blocks, vps, check)));
@@ -283,7 +283,7 @@ impl ServiceMonitor {
         let system = RecordedSystem::Server(vps.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         phones.back =
-            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.knowledge().awaits(vps.id)));
+            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(vps.id)));
         let (endings, gauges) =
             (own.and_then(|own| endings(own, now.wall)), own.map(|own| own.gauges).unwrap_or_default());
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
@@ -392,7 +392,7 @@ impl ServiceMonitor {
                 .and_modify(|own| own.ledger.interrupt(began));
         }
         let is_young = run.is_some_and(|run| run < YOUNG_RUN)
-            && !self.shared.knowledge().awaits(vps.id)
+            && !self.shared.phone_states().awaits(vps.id)
             && (watched.has_restarted || !has_come_live(compute, vps.id, now.wall));
         if is_young {
             let last =
@@ -534,7 +534,7 @@ fn arrival_of(compute: &Compute, id: VpsId, now: Timestamp) -> Arrival {
 }
 
 /// The faults of pools that have begun, and those that are over or whose pool was removed.
-fn pool_news(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
+fn pool_changes(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
     let known =

@@ -26,16 +26,16 @@ const REMOTE: [&str; 15] = [
 ];
 
 /// What the log has yet to learn of this host's mounts.
-pub(super) fn news(compute: &Compute, this: HostId) -> Vec<Report> {
+pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
     // Asking the folder itself would hang with its server.
     let table = (!folders.is_empty()).then(|| proc::mounts().ok()).flatten();
-    let news = folders.into_iter().filter_map(|(name, state, folder)| {
+    let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
         (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted(name.clone(), is_remote))
     });
-    news.collect()
+    changes.collect()
 }
 
 /// A later mount hides the earlier ones at and below its place.

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::handover::{self, Asked, Exported, Knowledge, Stores, Told};
+use super::handover::{self, FilesRequest, Exported, PhoneStateCache, Stores, FilesResponse};
 use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -44,7 +44,7 @@ enum PeerRequest {
     Phones(PhoneQuery),
     Calls(CallQuery),
     /// What is known of the phones and trunks of some servers, and the files of some.
-    Handover(Vec<VpsId>, Vec<Asked>),
+    Handover(Vec<VpsId>, Vec<FilesRequest>),
 }
 
 pub(crate) struct HealthReports {
@@ -52,7 +52,7 @@ pub(crate) struct HealthReports {
     pub(super) geo: Geo,
     sensors: OnceLock<Arc<SensorState>>,
     stores: OnceLock<Arc<Stores>>,
-    knowledge: Mutex<Knowledge>,
+    phone_states: Mutex<PhoneStateCache>,
     /// The machines outside the cluster that answer for addresses of this host's servers.
     pub(super) foreign_machines: Mutex<BTreeMap<IpAddr, Mac>>,
     /// The last report of each member, this host too, with its time by the monotonic clock.
@@ -61,8 +61,8 @@ pub(crate) struct HealthReports {
 
 impl HealthReports {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
-        let (sensors, stores, knowledge, reports) = Default::default();
-        Self { host, geo, sensors, stores, knowledge, foreign_machines: Mutex::default(), reports }
+        let (sensors, stores, phone_states, reports) = Default::default();
+        Self { host, geo, sensors, stores, phone_states, foreign_machines: Mutex::default(), reports }
     }
 
     pub(super) fn use_stores(&self, stores: Arc<Stores>) {
@@ -70,8 +70,8 @@ impl HealthReports {
     }
 
     /// What other hosts have told of the phones of servers. Who takes the views too takes those first.
-    pub(super) fn knowledge(&self) -> MutexGuard<'_, Knowledge> {
-        lock(&self.knowledge)
+    pub(super) fn phone_states(&self) -> MutexGuard<'_, PhoneStateCache> {
+        lock(&self.phone_states)
     }
 
     pub(super) fn use_sensors(&self, sensors: Arc<SensorState>) {
@@ -106,8 +106,8 @@ impl HealthReports {
             (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
             (_, None) => return Some(Err("this host has just started".to_owned())),
             (Ok(PeerRequest::Handover(servers, asked)), Some(sensors)) => {
-                let told = self.stores.get().map(|stores| stores.tell(from, &asked));
-                serde_json::to_vec(&(handover::export(&self.host, &self.knowledge, sensors, &servers), told))
+                let response = self.stores.get().map(|stores| stores.respond(from, &asked));
+                serde_json::to_vec(&(handover::export(&self.host, &self.phone_states, sensors, &servers), response))
             }
             (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
                 serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))
@@ -125,8 +125,8 @@ impl HealthReports {
         &self,
         host: HostId,
         phones: Vec<VpsId>,
-        files: Vec<Asked>,
-    ) -> (Vec<Exported>, Option<Vec<Told>>) {
+        files: Vec<FilesRequest>,
+    ) -> (Vec<Exported>, Option<Vec<FilesResponse>>) {
         self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT).await.unwrap_or_default()
     }
 

@@ -80,10 +80,10 @@ impl TollWork {
         &mut self,
         host: &Arc<HostHandle>,
         engines: &Client,
-        news: Vec<(RecordedSystem, TollActions)>,
+        actions: Vec<(RecordedSystem, TollActions)>,
     ) {
         let (views, now, mut reports) = (host.views(), host.clocks.now(), Vec::new());
-        for (system, TollActions { is_fraud, note, baseline, dialling, stop, orders }) in news {
+        for (system, TollActions { is_fraud, note, baseline, dialling, stop, orders }) in actions {
             if let Some(note) = note {
                 let _told_again_with_its_next_change = host
                     .inbox

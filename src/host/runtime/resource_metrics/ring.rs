@@ -215,9 +215,9 @@ impl Ring {
             (self.points(HistoryStep::Minute, now), self.points(HistoryStep::Hour, now));
         let last = minutes.last().map_or(0, |point| point.number);
         hours.retain(|point| fills(of_hours, point));
-        let is_news = !hours.is_empty() || minutes.iter().any(|point| fills(of_minutes, point));
+        let has_changed = !hours.is_empty() || minutes.iter().any(|point| fills(of_minutes, point));
         minutes.retain(|point| fills(of_minutes, point) || last <= point.number + 1);
-        (History { minutes, hours }, is_news)
+        (History { minutes, hours }, has_changed)
     }
 
     /// Fills the gaps from another host's history. To merge it a second time changes nothing.
@@ -314,9 +314,9 @@ mod tests {
         let (old, mut new) = (ring_of(samples(START..moved)), ring_of(samples(moved..end)));
         let whole = all_of(&ring_of(samples(START..end)), at(end));
         for is_first in [true, false] {
-            let (history, is_news) = old.history(&new.gaps(at(end)), at(end));
+            let (history, has_changed) = old.history(&new.gaps(at(end)), at(end));
             new.merge(&history, at(end));
-            assert_eq!((is_news, &all_of(&new, at(end))), (is_first, &whole));
+            assert_eq!((has_changed, &all_of(&new, at(end))), (is_first, &whole));
         }
     }
 

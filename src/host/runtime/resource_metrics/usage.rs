@@ -155,7 +155,7 @@ impl UsageTask {
 
     /// Tells the log of one volume that is larger than its customer's quota has counted, or is no longer.
     async fn report_volumes(&self, counters: &BTreeMap<VpsId, Counters>) {
-        let news = {
+        let changes = {
             let compute = &self.shared.host.views().compute;
             let mut sizes =
                 counters.iter().filter_map(|(id, own)| Some((compute.vps(*id)?, own.volume_bytes?)));
@@ -163,7 +163,7 @@ impl UsageTask {
                 .find(|(vps, bytes)| compute.is_size_unrecorded(vps, *bytes))
                 .map(|(vps, bytes)| Report::VolumeSize(vps.id, bytes))
         };
-        if let Some(report) = news {
+        if let Some(report) = changes {
             let command = CommandBody::compute(ComputeCommand::Report(report));
             // The next reading finds it again.
             drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);

@@ -20,7 +20,7 @@ const MAX_WAITING_PHONES: usize = 32_768;
 
 /// What a sensor has not heard yet.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct News {
+pub(super) struct SensorUpdate {
     /// Sources whose standing an administrator has removed. It comes before the rest.
     pub(super) removed: Vec<IpAddr>,
     /// Each with its end.
@@ -29,7 +29,7 @@ pub(super) struct News {
     pub(super) phones: Vec<Registered>,
 }
 
-impl News {
+impl SensorUpdate {
     pub(super) const fn is_empty(&self) -> bool {
         self.removed.is_empty() && self.known_sources.is_empty() && self.phones.is_empty()
     }
@@ -52,15 +52,15 @@ pub(super) struct Reader {
 
 impl Reader {
     /// What has changed since the last call.
-    pub(super) fn read(&mut self, log: &KnownSources, now: Timestamp) -> News {
+    pub(super) fn read(&mut self, log: &KnownSources, now: Timestamp) -> SensorUpdate {
         if self.revision.replace(log.revision()) == Some(log.revision()) {
-            return News::default();
+            return SensorUpdate::default();
         }
         let (last_end, last_removal) = self.newest;
-        let mut news = News::default();
+        let mut sensor_update = SensorUpdate::default();
         for removal in log.removals(now).filter(|removal| last_removal < removal.at) {
             self.newest.1 = self.newest.1.max(removal.at);
-            news.removed.push(removal.source);
+            sensor_update.removed.push(removal.source);
         }
         for pair in log.pairs(now) {
             // Two entries may have the same time.
@@ -69,9 +69,9 @@ impl Reader {
             self.newest.0 = self.newest.0.max(until);
             let known_sources =
                 KnownSource { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };
-            news.known_sources.push((known_sources, until));
+            sensor_update.known_sources.push((known_sources, until));
         }
-        news
+        sensor_update
     }
 
     /// The phones that the sensor cannot have seen register.
@@ -83,32 +83,32 @@ impl Reader {
 /// What each sensor of this host, by its number, is to hear from the others. This also works
 /// without a majority.
 #[derive(Default)]
-pub(super) struct Exchange(BTreeMap<usize, News>);
+pub(super) struct Exchange(BTreeMap<usize, SensorUpdate>);
 
 impl Exchange {
-    fn others(&mut self, sensor: usize) -> impl Iterator<Item = &mut News> {
+    fn others(&mut self, sensor: usize) -> impl Iterator<Item = &mut SensorUpdate> {
         self.0.iter_mut().filter(move |(other, _)| **other != sensor).map(|(_, waiting)| waiting)
     }
 
-    pub(super) fn tell(&mut self, sensor: usize, known_sources: &[KnownSource], now: Timestamp) {
-        for News { known_sources: waiting, .. } in self.others(sensor) {
+    pub(super) fn publish(&mut self, sensor: usize, known_sources: &[KnownSource], now: Timestamp) {
+        for SensorUpdate { known_sources: waiting, .. } in self.others(sensor) {
             let room = MAX_WAITING.saturating_sub(waiting.len());
             waiting
                 .extend(known_sources.iter().take(room).map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))));
         }
     }
 
-    pub(super) fn tell_phones(&mut self, sensor: usize, activities: &[Activity]) {
-        for News { phones, .. } in self.others(sensor) {
+    pub(super) fn publish_phones(&mut self, sensor: usize, activities: &[Activity]) {
+        for SensorUpdate { phones, .. } in self.others(sensor) {
             let room = MAX_WAITING_PHONES.saturating_sub(phones.len());
             phones.extend(activities.iter().flat_map(Activity::registered).take(room));
         }
     }
 
     /// Adds what the others have seen since this sensor's last call.
-    pub(super) fn hear(&mut self, sensor: usize, news: &mut News) {
-        let News { known_sources, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
-        news.known_sources.extend(known_sources);
-        news.phones.extend(phones);
+    pub(super) fn receive(&mut self, sensor: usize, sensor_update: &mut SensorUpdate) {
+        let SensorUpdate { known_sources, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
+        sensor_update.known_sources.extend(known_sources);
+        sensor_update.phones.extend(phones);
     }
 }

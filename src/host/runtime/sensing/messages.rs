@@ -11,7 +11,7 @@ use sensors::{Coverage, Finding, Policy, Rejection};
 use serde::{Deserialize, Serialize};
 
 use super::guest_reports::GuestReport;
-use super::known_sources::News;
+use super::known_sources::SensorUpdate;
 use crate::runtime::firewall::enforced::BlockUpdate;
 
 /// What a sensor starts with.
@@ -24,7 +24,7 @@ pub(super) struct Settings {
     pub(super) now: Timestamp,
     /// The phones and trunks that are known to work.
     #[serde(rename = "standing")]
-    pub(super) known_sources: News,
+    pub(super) known_sources: SensorUpdate,
     /// What reports of telephone systems must carry.
     pub(super) key: Option<Vec<u8>>,
     /// The name of a capture file, for errors, or of the bridge to watch.
@@ -37,7 +37,7 @@ pub(super) enum SensorCommand {
     Policy(Box<Policy>),
     Blocks(BlockUpdate),
     #[serde(rename = "Standing")]
-    KnownSource(News),
+    KnownSource(SensorUpdate),
     GuestReport(GuestReport),
 }
 

@@ -152,7 +152,7 @@ impl Sensor {
             match command {
                 SensorCommand::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
                 SensorCommand::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
-                SensorCommand::KnownSource(news) => news.apply(&mut self.engine, self.clocks.now().wall),
+                SensorCommand::KnownSource(sensor_update) => sensor_update.apply(&mut self.engine, self.clocks.now().wall),
                 SensorCommand::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
                 SensorCommand::Policy(policy) => {
                     self.watched = Watched::of(&policy);

@@ -26,7 +26,7 @@ use super::bridges::{self, BridgeSensor};
 use super::guest_reports::GuestReport;
 use super::messages::{Counts, SensorCommand, Report, Settings};
 use super::sensor::SensorState;
-use super::known_sources::{Exchange, News, Reader};
+use super::known_sources::{Exchange, SensorUpdate, Reader};
 use crate::runtime::firewall::commands::{FirewallHandle, ProvisionalAtSystem};
 use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
@@ -225,11 +225,11 @@ impl Relay {
         let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
         let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
         let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
-        let mut news = || {
-            let mut news = reader.read(&host.views().known_sources, host.clocks.now().wall);
-            news.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
-            lock(&together.exchange).hear(sensor, &mut news);
-            news
+        let mut sensor_update = || {
+            let mut sensor_update = reader.read(&host.views().known_sources, host.clocks.now().wall);
+            sensor_update.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
+            lock(&together.exchange).receive(sensor, &mut sensor_update);
+            sensor_update
         };
         let is_outside = matches!(self.job, Job::Sensor(_));
         let own =
@@ -238,7 +238,7 @@ impl Relay {
             policy: own(policy),
             secret,
             now,
-            known_sources: news(),
+            known_sources: sensor_update(),
             key: self.key.clone(),
             file: self.file.clone(),
         };
@@ -252,7 +252,7 @@ impl Relay {
                 number = newer;
                 Some(own(policy))
             };
-            let inform = || inform(commands, subscriber, news, policy, has_ended);
+            let inform = || inform(commands, subscriber, sensor_update, policy, has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
             if let Some(waiting) = guest_reports {
                 let forward = move || forward_guest_reports(commands, &waiting, has_ended);
@@ -298,7 +298,7 @@ impl Relay {
                 }
             }
             Report::KnownSource(known_sources) => {
-                lock(&self.together.exchange).tell(self.number, &known_sources, now);
+                lock(&self.together.exchange).publish(self.number, &known_sources, now);
                 for pairs in known_sources.chunks(KnownSourcesSeen::MAX_PAIRS) {
                     let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs: pairs.to_vec() });
                     self.observe(Observation { observed_at: now, fact });
@@ -316,7 +316,7 @@ impl Relay {
             Report::Counts(counts) => self.count(counts),
             Report::Signals(signals) => shared.calls.offer(signals),
             Report::Service(activities) => {
-                lock(&self.together.exchange).tell_phones(self.number, &activities);
+                lock(&self.together.exchange).publish_phones(self.number, &activities);
                 shared.service.tracker().ingest(activities, now);
             }
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
@@ -428,7 +428,7 @@ impl Relay {
 fn inform(
     commands: &Mutex<&mut Sender>,
     subscriber: &mut Subscriber,
-    mut news: impl FnMut() -> News,
+    mut sensor_update: impl FnMut() -> SensorUpdate,
     mut policy: impl FnMut() -> Option<Policy>,
     has_ended: &AtomicBool,
 ) -> std::io::Result<()> {
@@ -436,8 +436,8 @@ fn inform(
         if let Some(update) = subscriber.next(POLICY_INTERVAL) {
             lock(commands).send(&SensorCommand::Blocks(update))?;
         }
-        if let Some(news) = Some(news()).filter(|news| !news.is_empty()) {
-            lock(commands).send(&SensorCommand::KnownSource(news))?;
+        if let Some(sensor_update) = Some(sensor_update()).filter(|sensor_update| !sensor_update.is_empty()) {
+            lock(commands).send(&SensorCommand::KnownSource(sensor_update))?;
         }
         if let Some(policy) = policy() {
             lock(commands).send(&SensorCommand::Policy(Box::new(policy)))?;

@@ -26,7 +26,7 @@ impl BackgroundTask for ConsoleCertificateTask {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let mut outcome = TaskOutcome::ok(Next::OnLog);
-        for issued in self.news() {
+        for issued in self.new_certificates() {
             let name = issued.names.concat();
             match self
                 .engines
@@ -53,7 +53,7 @@ impl ConsoleCertificateTask {
     }
 
     /// Drops the names that were removed, and returns the certificates that the console lacks.
-    fn news(&mut self) -> Vec<CertificateIssued> {
+    fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();
         let own = views.compute.certificates().take_while(|own| has_keys && own.server.is_none());
@@ -62,7 +62,7 @@ impl ConsoleCertificateTask {
         self.shown
             .extract_if(.., |name, _| !wanted.contains_key(name))
             .for_each(|(name, _)| self.console.remove(&name));
-        let news = wanted.into_iter().filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
-        news.map(|(_, issued)| issued.clone()).collect()
+        let changes = wanted.into_iter().filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
+        changes.map(|(_, issued)| issued.clone()).collect()
     }
 }

@@ -165,7 +165,7 @@ impl SiteHandler {
                 return answer(stream, &self.status(site, &open, &done).await?).await;
             }
             SiteRequest::Servers(reported) => {
-                return answer(stream, &self.hear_of_servers(site, reported).await?).await;
+                return answer(stream, &self.receive_server_states(site, reported).await?).await;
             }
             SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
@@ -231,15 +231,15 @@ impl SiteHandler {
     }
 
     /// Records what the source tells of its servers, and lists those that it has taken over.
-    async fn hear_of_servers(
+    async fn receive_server_states(
         &self,
         site: &Site,
         reported: Vec<ReportedServer>,
     ) -> Result<Vec<(VpsId, bool)>, Problem> {
         let host = &self.engines.host;
         host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
-        let news = host.views().compute.unrecorded_from_source(&site.name, reported);
-        for part in news {
+        let changes = host.views().compute.unrecorded_from_source(&site.name, reported);
+        for part in changes {
             self.engines.report_remote(RemoteReport::ServersReported(site.name.clone(), part)).await?;
         }
         Ok(host.views().compute.power_for_source(&site.name))

@@ -128,7 +128,7 @@ impl EngineHost {
             let views = self.host.views();
             views.compute.report_for_sites(&views.accounts, transfer.fence.vps)
         };
-        self.tell_site(site, vec![reported]).await?;
+        self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
         let report = |progress| _ = self.progress().insert(transfer.job, progress);
         let sent = streams::ship(&self.client_for(transfer.job), connect, transfer, report).await;
@@ -164,7 +164,7 @@ impl EngineHost {
         let question = SiteRequest::Status { open, done: done.clone() };
         let taken_over = async { self.target(site).await?.ask::<Vec<VpsId>>(&question).await }.await;
         let problem = taken_over.as_ref().err().cloned();
-        let (taken_over, is_news) = {
+        let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
             let is_own = |id: &VpsId| compute.vps(*id).is_some() || compute.returns_as_itself(*id);
             let own = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
@@ -174,7 +174,7 @@ impl EngineHost {
                 && compute.servers().all(|vps| compute.taken_over_by(vps.id).is_none());
             (own, !is_quiet)
         };
-        if is_news {
+        if has_changed {
             self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), reported: done, taken_over })
                 .await?;
         }
@@ -186,7 +186,7 @@ impl EngineHost {
 
     /// Tells a site the states of these servers. Returns the servers that it has taken over, each with
     /// whether it is switched on.
-    pub(in crate::runtime::compute) async fn tell_site(
+    pub(in crate::runtime::compute) async fn notify_site(
         &self,
         site: &str,
         servers: Vec<ReportedServer>,
@@ -201,10 +201,10 @@ impl EngineHost {
             compute.servers().any(|vps| compute.taken_over_by(vps.id).is_some_and(|away| away.site == site))
         };
         let servers =
-            if has_any { self.tell_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
-        let news = self.host.views().compute.unrecorded_from_site(site, &servers);
-        if !news.is_empty() {
-            drop(self.report_remote(RemoteReport::PowerAtSite(site.to_owned(), news)).await);
+            if has_any { self.notify_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
+        let changes = self.host.views().compute.unrecorded_from_site(site, &servers);
+        if !changes.is_empty() {
+            drop(self.report_remote(RemoteReport::PowerAtSite(site.to_owned(), changes)).await);
         }
     }
 

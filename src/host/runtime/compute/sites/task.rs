@@ -61,7 +61,7 @@ impl SiteTask {
 
     /// Tells a site the states of its servers if one has changed, and else now and then: another leader
     /// may have told it something else meanwhile.
-    async fn tell_states(&self, name: &str, now: Duration) {
+    async fn send_states(&self, name: &str, now: Duration) {
         let servers = {
             let views = self.engines.host.views();
             Vec::from_iter(
@@ -72,17 +72,17 @@ impl SiteTask {
         let is_known = reported()
             .get(name)
             .is_some_and(|(at, known)| *known == servers && now < *at + STATES_REPEAT_INTERVAL);
-        if !is_known && !servers.is_empty() && self.engines.tell_site(name, servers.clone()).await.is_ok() {
+        if !is_known && !servers.is_empty() && self.engines.notify_site(name, servers.clone()).await.is_ok() {
             reported().insert(name.to_owned(), (now, servers));
         }
     }
 
     /// Asks a site, and sends it the lists if they are due. A site that does not answer has an
     /// alert of its own, so only refused lists are a problem here.
-    async fn visit(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
+    async fn sync_site(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
         // First, or the site would start a deleted server again whose failback is no longer open.
-        self.tell_states(name, now).await;
+        self.send_states(name, now).await;
         let answers = self.engines.follow_site(name).await.is_ok();
         if !answers || before.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
             return (before, None);
@@ -109,7 +109,7 @@ impl BackgroundTask for SiteTask {
             let sites = compute.sites().map(|state| &state.site).filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()
         };
-        let visits = targets.iter().map(|(id, name)| self.visit(name, self.sent.get(id).copied()));
+        let visits = targets.iter().map(|(id, name)| self.sync_site(name, self.sent.get(id).copied()));
         let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
         self.sent = targets.iter().zip(sent).filter_map(|((id, _), sent)| Some((*id, sent?))).collect();
         let reported = self.reported.get_mut().unwrap_or_else(PoisonError::into_inner);

@@ -14,7 +14,7 @@ use projections::decide::RecordedSystem;
 
 use super::files::{Copies, FileSelection};
 use super::copy_holders::is_copy_holder;
-use super::messages::{Asked, Copied, Told};
+use super::messages::{FilesRequest, Copied, FilesResponse};
 use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::resource_metrics::ring::History;
 use crate::runtime::handle::HostHandle;
@@ -51,23 +51,23 @@ impl Stores {
     }
 
     /// Whether a server is the asker's, and this host need not keep its history.
-    fn is_needless(&self, vps: VpsId, asker: HostId) -> bool {
+    fn is_needless(&self, vps: VpsId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
         let is_kept = |vps| is_copy_holder(compute, self.host.identity.host, vps);
-        compute.vps(vps).is_some_and(|vps| vps.place.host == asker && !is_kept(vps))
+        compute.vps(vps).is_some_and(|vps| vps.place.host == requester && !is_kept(vps))
     }
 
     /// The questions for the first of these wishes.
-    pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<Asked> {
+    pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
         let (now, mut bytes) = (self.host.clocks.now().wall, 0);
-        let ask = |file_selection: &FileSelection| Asked {
+        let ask = |file_selection: &FileSelection| FilesRequest {
             vps: file_selection.vps,
             calls: self.settings(file_selection.vps).filter(|_| file_selection.calls).and_then(|settings| {
                 Some(self.sensors.calls.store().as_ref()?.held(&settings.folder, settings.retention, now))
             }),
             metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.vps).gaps(now)),
         };
-        let fits = |asked: &Asked| {
+        let fits = |asked: &FilesRequest| {
             bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
             bytes <= MAX_ASKED_BYTES
         };
@@ -75,30 +75,30 @@ impl Stores {
     }
 
     /// The answers to the first of these questions.
-    pub(crate) fn tell(&self, asker: HostId, questions: &[Asked]) -> Vec<Told> {
+    pub(crate) fn respond(&self, requester: HostId, questions: &[FilesRequest]) -> Vec<FilesResponse> {
         let (mut room, mut histories, mut all) = (MAX_CALL_BYTES, 0, Vec::new());
         for asked in questions {
             if room == 0 || MAX_HISTORIES <= histories {
                 break;
             }
-            let mut told =
-                self.tell_calls(asked, &mut room).unwrap_or(Told { vps: asked.vps, ..Told::default() });
+            let mut response =
+                self.respond_with_calls(asked, &mut room).unwrap_or(FilesResponse { vps: asked.vps, ..FilesResponse::default() });
             if let Some(gaps) = &asked.metrics {
                 let (now, mut store) = (self.host.clocks.now().wall, self.metrics.store());
-                let is_news;
-                (told.metrics, is_news) = store.read(asked.vps).history(gaps, now);
-                (told.has_news, histories) = (told.has_news || is_news, histories + usize::from(is_news));
-                if !is_news && self.is_needless(asked.vps, asker) {
+                let has_changed;
+                (response.metrics, has_changed) = store.read(asked.vps).history(gaps, now);
+                (response.has_changes, histories) = (response.has_changes || has_changed, histories + usize::from(has_changed));
+                if !has_changed && self.is_needless(asked.vps, requester) {
                     let _goes_with_its_server_otherwise = store.remove(asked.vps);
                 }
             }
-            all.push(told);
+            all.push(response);
         }
         all
     }
 
     /// `None` if this host does not know the server yet, or cannot read its calls.
-    fn tell_calls(&self, Asked { vps, calls, .. }: &Asked, room: &mut usize) -> Option<Told> {
+    fn respond_with_calls(&self, FilesRequest { vps, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
         let (this, RecordingSettings { folder, .. }) = (self.host.identity.host, self.settings(*vps)?);
         let is_own = self.host.views().compute.vps(*vps)?.place.host == this;
         let remembered = lock(&self.copies).copied(*vps);
@@ -113,16 +113,16 @@ impl Stores {
         drop(recordings);
         let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
         let own = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
-        Some(Told {
+        Some(FilesResponse {
             vps: *vps,
             revision: store.revision(&folder),
-            has_news: !parts.is_empty(),
+            has_changes: !parts.is_empty(),
             is_whole: *room != 0,
             parts: parts
                 .iter()
                 .map(|part| Part { place: part.place, bytes: BASE64.encode(&part.bytes) })
                 .collect(),
-            has_let_go,
+            has_stopped_recording: has_let_go,
             copied: if is_own { Some(own) } else { remembered },
             lacks: store.gaps(&folder).to_vec(),
             partition: folder.partition,
@@ -131,35 +131,35 @@ impl Stores {
     }
 
     /// Stores what a host has told.
-    pub(super) fn take(&self, from: HostId, told: &Told) -> io::Result<()> {
+    pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
         let (this, now) = (self.host.identity.host, self.host.clocks.now().wall);
-        let Some(settings) = self.settings(told.vps) else { return Ok(()) };
-        if !told.metrics.is_empty() {
-            self.metrics.store().merge(told.vps, &told.metrics, now)?;
+        let Some(settings) = self.settings(response.vps) else { return Ok(()) };
+        if !response.metrics.is_empty() {
+            self.metrics.store().merge(response.vps, &response.metrics, now)?;
         }
-        let owner = self.host.views().compute.vps(told.vps).map(|vps| vps.place.host);
+        let owner = self.host.views().compute.vps(response.vps).map(|vps| vps.place.host);
         let lost =
-            Vec::from_iter(told.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
+            Vec::from_iter(response.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
         let Some(store) =
-            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.partition == told.partition)
+            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.partition == response.partition)
         else {
             return Ok(());
         };
         let decoded = |part: &Part<String>| {
             Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
         };
-        store.take_parts(&settings.folder, &Vec::from_iter(told.parts.iter().map_while(decoded)))?;
+        store.take_parts(&settings.folder, &Vec::from_iter(response.parts.iter().map_while(decoded)))?;
         store.change_gaps(&settings.folder, |lacks| {
             if owner == Some(from) {
-                lacks.clone_from(&told.lacks);
-            } else if owner == Some(this) && told.is_whole {
-                lacks.retain(|missing_calls| missing_calls.host != from || !told.has_let_go);
+                lacks.clone_from(&response.lacks);
+            } else if owner == Some(this) && response.is_whole {
+                lacks.retain(|missing_calls| missing_calls.host != from || !response.has_stopped_recording);
                 for missing_calls in lost {
                     let is_known = lacks.iter().any(|own| (own.host, own.until) == (missing_calls.host, missing_calls.until));
                     lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*missing_calls }));
                 }
-                if let Some(copied) = told.copied
+                if let Some(copied) = response.copied
                     && let Some(missing_calls) = lacks.iter_mut().rfind(|missing_calls| missing_calls.host == copied.host)
                     && (missing_calls.since + 1..missing_calls.until).contains(&copied.until)
                 {

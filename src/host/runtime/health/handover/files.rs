@@ -7,7 +7,7 @@ use log_format::ids::{HostId, VpsId};
 use projections::decide::{Compute, Vps};
 
 use super::copy_holders::{interval, is_copy_holder};
-use super::messages::{Copied, Told};
+use super::messages::{Copied, FilesResponse};
 
 /// The time between two copies of a history. Each one writes to the disk.
 const METRICS_INTERVAL: Duration = Duration::from_secs(600);
@@ -29,7 +29,7 @@ pub(super) struct FileSelection {
 
 /// What this host has of one other host's files of one server.
 #[derive(Default)]
-struct Link {
+struct SyncState {
     /// When it was last asked, and how often without an end, by the monotonic clock.
     asked_at: Option<Duration>,
     tries: u32,
@@ -44,7 +44,7 @@ struct Link {
 #[derive(Default)]
 pub(super) struct Copies {
     /// The host of each server at the last look, and what was fetched since it is there.
-    servers: BTreeMap<VpsId, (HostId, BTreeMap<HostId, Link>)>,
+    servers: BTreeMap<VpsId, (HostId, BTreeMap<HostId, SyncState>)>,
     copied: BTreeMap<VpsId, Copied>,
 }
 
@@ -76,7 +76,7 @@ impl Copies {
         others: &[HostId],
         now: Duration,
     ) -> BTreeMap<HostId, Vec<FileSelection>> {
-        let (mut due, new) = (Vec::new(), Link::default());
+        let (mut due, new) = (Vec::new(), SyncState::default());
         for vps in compute.servers() {
             let is_own = vps.place.host == this;
             let is_asked = |host: &&HostId| {
@@ -111,22 +111,22 @@ impl Copies {
 
     /// Notes the answer to a wish of this time; `None`: there was none, or it could not be stored.
     /// Returns whether that host has more right now.
-    pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, told: Option<&Told>, now: Duration) -> bool {
+    pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
         let Some((owner, links)) = self.servers.get_mut(&file_selection.vps) else { return false };
         let (from, link) = (file_selection.host, links.entry(file_selection.host).or_default());
         (link.asked_at, link.tries, link.has_more) = (Some(now), link.tries.saturating_add(1), false);
-        let Some(told) = told else { return false };
-        let is_current = if file_selection.calls { told.is_whole } else { link.revision == Some(told.revision) };
+        let Some(response) = response else { return false };
+        let is_current = if file_selection.calls { response.is_whole } else { link.revision == Some(response.revision) };
         // Calls that have just changed will have changed again at the next question.
-        link.revision = (is_current && !told.has_news).then_some(told.revision);
+        link.revision = (is_current && !response.has_changes).then_some(response.revision);
         link.metrics_at = if file_selection.metrics { Some(now) } else { link.metrics_at };
         if *owner == this {
-            link.is_settled = is_current && told.has_let_go && !told.has_news;
-            link.has_more = told.has_news && told.has_let_go;
+            link.is_settled = is_current && response.has_stopped_recording && !response.has_changes;
+            link.has_more = response.has_changes && response.has_stopped_recording;
         } else {
-            link.has_more = !is_current && (told.has_news || !file_selection.calls);
+            link.has_more = !is_current && (response.has_changes || !file_selection.calls);
             self.copied
-                .extend(told.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.vps, own)));
+                .extend(response.copied.filter(|own| is_current && own.host == from).map(|own| (file_selection.vps, own)));
         }
         link.has_more
     }

@@ -8,7 +8,7 @@ use crate::runtime::resource_metrics::ring::{Gaps, History};
 
 /// What a host has of a server's files.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Asked {
+pub(crate) struct FilesRequest {
     pub(super) vps: VpsId,
     /// `None` if it only wants to know whether they have changed.
     pub(super) calls: Option<Held>,
@@ -20,7 +20,7 @@ pub(crate) struct Asked {
 /// What another host has beyond that.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Told {
+pub(crate) struct FilesResponse {
     pub(super) vps: VpsId,
     /// Whose the calls are. The two hosts may differ on that for a moment.
     pub(super) partition: String,
@@ -29,10 +29,12 @@ pub(crate) struct Told {
     #[serde(rename = "figures")]
     pub(super) metrics: History,
     /// Whether it has anything that the question lacked, and whether all of that is here.
-    pub(super) has_news: bool,
+    #[serde(rename = "has_news")]
+    pub(super) has_changes: bool,
     pub(super) is_whole: bool,
     /// Whether it has stopped recording the server.
-    pub(super) has_let_go: bool,
+    #[serde(rename = "has_let_go")]
+    pub(super) has_stopped_recording: bool,
     /// How far its calls are those of the server's host.
     pub(super) copied: Option<Copied>,
     pub(super) lacks: Vec<MissingCalls>,

@@ -36,7 +36,7 @@ pub(crate) type Exported = (VpsId, String);
 /// What this host knows of the first of these servers. One that its log lacks yet gets no answer.
 pub(crate) fn export(
     host: &HostHandle,
-    knowledge: &Mutex<Knowledge>,
+    phone_states: &Mutex<PhoneStateCache>,
     sensors: &SensorState,
     servers: &[VpsId],
 ) -> Vec<Exported> {
@@ -46,7 +46,7 @@ pub(crate) fn export(
             let compute = &host.views().compute;
             let Some(vps) = compute.vps(*id) else { continue };
             let may_inherit = vps.place.host != host.identity.host && vps.former_place.is_none();
-            (addresses_of(vps), may_inherit.then(|| lock(knowledge).left_to(compute, vps)).flatten())
+            (addresses_of(vps), may_inherit.then(|| lock(phone_states).left_to(compute, vps)).flatten())
         };
         let bytes =
             left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
@@ -58,7 +58,7 @@ pub(crate) fn export(
 }
 
 #[derive(Default)]
-struct Kept {
+struct CachedState {
     /// When the question was asked that its host last answered, by the monotonic clock.
     asked_at: Option<Duration>,
     /// When it came to this host.
@@ -73,13 +73,13 @@ struct Kept {
 
 /// What other hosts have told of the servers that could come here.
 #[derive(Default)]
-pub(crate) struct Knowledge {
-    kept: BTreeMap<VpsId, Kept>,
+pub(crate) struct PhoneStateCache {
+    kept: BTreeMap<VpsId, CachedState>,
     /// This host's servers at the last look; `None` before the first.
     own: Option<BTreeSet<VpsId>>,
 }
 
-impl Knowledge {
+impl PhoneStateCache {
     /// Notes the servers that have come, and forgets those that cannot come any more.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|vps| vps.place.host == this);
@@ -90,10 +90,10 @@ impl Knowledge {
                 self.kept.entry(vps.id).or_default().arrived_at = arrived_at;
             } else if vps.is_restored() || self.kept.contains_key(&vps.id) {
                 let kept = match self.left_to(compute, vps) {
-                    Some(bytes) => Kept { asked_at: arrived_at, bytes, ..Kept::default() },
-                    None => Kept { tried: Some(BTreeSet::new()), ..Kept::default() },
+                    Some(bytes) => CachedState { asked_at: arrived_at, bytes, ..CachedState::default() },
+                    None => CachedState { tried: Some(BTreeSet::new()), ..CachedState::default() },
                 };
-                self.kept.insert(vps.id, Kept { arrived_at, ..kept });
+                self.kept.insert(vps.id, CachedState { arrived_at, ..kept });
             }
         }
         self.own = Some(here().map(|vps| vps.id).collect());
@@ -113,7 +113,7 @@ impl Knowledge {
     /// The newest knowledge of a removed server that had one of this server's addresses.
     fn left_to(&self, compute: &Compute, vps: &Vps) -> Option<Vec<u8>> {
         let addresses = addresses_of(vps);
-        let is_left = |(id, kept): &(&VpsId, &Kept)| {
+        let is_left = |(id, kept): &(&VpsId, &CachedState)| {
             !kept.bytes.is_empty()
                 && kept.addresses.iter().any(|address| addresses.contains(address))
                 && (kept.removed_at.is_some() || compute.vps(**id).is_none())
@@ -133,7 +133,7 @@ impl Knowledge {
         now: Duration,
     ) -> Vec<(VpsId, Vec<u8>)> {
         self.poll(compute, this, now);
-        let is_complete = |id: &VpsId, kept: &mut Kept| {
+        let is_complete = |id: &VpsId, kept: &mut CachedState| {
             kept.arrived_at
                 .is_some_and(|at| Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now)
         };

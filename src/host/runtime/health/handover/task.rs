@@ -81,17 +81,17 @@ impl HandoverTask {
     async fn poll(&mut self, now: Duration) -> Duration {
         let (host, this) = (Arc::clone(&self.stores.host), self.stores.host.identity.host);
         let (arrived, mut phones, mut files, is_moving) = {
-            let (views, mut knowledge) = (host.views(), self.shared.knowledge());
+            let (views, mut phone_states) = (host.views(), self.shared.phone_states());
             let (compute, mut copies) = (&views.compute, lock(&self.stores.copies));
             let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
             let others =
                 active.filter(|own| *own != this && compute.host(*own).is_some() && !compute.is_away(*own));
-            knowledge.poll(compute, this, now);
+            phone_states.poll(compute, this, now);
             let arrived = copies.poll(compute, this);
             let others = Vec::from_iter(others);
             let files = copies.due(compute, this, &others, now);
             let is_moving = !arrived.is_empty() || compute.open_jobs().any(|job| job.changes_host());
-            (arrived, knowledge.due(compute, this, &others, now), files, is_moving)
+            (arrived, phone_states.due(compute, this, &others, now), files, is_moving)
         };
         let mut outcomes = Vec::new();
         if !arrived.is_empty() {
@@ -130,22 +130,22 @@ impl HandoverTask {
         now: Duration,
     ) -> (bool, Vec<io::Result<()>>) {
         let (files, file_selections) = self.with_stores(move |stores| (stores.ask(&file_selections), file_selections)).await;
-        let (knowledge, told) = self.shared.handover(other, phones, files).await;
-        self.shared.knowledge().keep(other, knowledge, now);
+        let (phone_states, response) = self.shared.handover(other, phones, files).await;
+        self.shared.phone_states().keep(other, phone_states, now);
         self.with_stores(move |stores| {
             let (this, mut outcomes, mut has_more) = (stores.host.identity.host, Vec::new(), false);
-            let Some(told) = told else {
+            let Some(response) = response else {
                 file_selections.into_iter().for_each(|file_selection| _ = lock(&stores.copies).note(this, file_selection, None, now));
                 return (false, outcomes);
             };
-            has_more |= !told.is_empty() && told.len() < file_selections.len();
-            for (file_selection, told) in file_selections.into_iter().zip(&told).filter(|(file_selection, told)| file_selection.vps == told.vps) {
+            has_more |= !response.is_empty() && response.len() < file_selections.len();
+            for (file_selection, response) in file_selections.into_iter().zip(&response).filter(|(file_selection, response)| file_selection.vps == response.vps) {
                 let is_own =
                     stores.host.views().compute.vps(file_selection.vps).is_some_and(|vps| vps.place.host == this);
                 let stored = stores
-                    .take(other, told)
+                    .take(other, response)
                     .and_then(|()| if is_own { stores.cut_calls(file_selection.vps) } else { Ok(()) });
-                has_more |= lock(&stores.copies).note(this, file_selection, stored.is_ok().then_some(told), now);
+                has_more |= lock(&stores.copies).note(this, file_selection, stored.is_ok().then_some(response), now);
                 outcomes.push(stored);
             }
             (has_more, outcomes)
