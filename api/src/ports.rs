@@ -151,7 +151,7 @@ pub trait Reads: Send + Sync + 'static {
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>>;
 
     /// The smallest network with this address that this host never blocks, whatever the log says.
-    fn spared(&self, address: IpAddr) -> Option<ExemptNetwork>;
+    fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork>;
 
     /// The order at this host's shell to block nothing (`palisade panic-open`).
     fn opened(&self) -> Option<PanicOpened> {

@@ -24,7 +24,7 @@ const MAX_FOUND: usize = 32;
 pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptBecause>;
 
 /// The networks of a configuration, and what this machine says of its gateways and resolvers now.
-pub(crate) fn spared(named: &BTreeSet<IpNet>) -> ExemptNetworks {
+pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
     let files = ["/proc/net/route", "/proc/net/ipv6_route", "/etc/resolv.conf"].map(read);
     let [routes4, routes6, resolver] = &files;
     let found = gateways4(routes4)
@@ -42,14 +42,14 @@ fn read(path: &str) -> String {
 }
 
 /// Without the reasons.
-pub(crate) fn networks(spared: &ExemptNetworks) -> BTreeSet<IpNet> {
-    spared.keys().copied().collect()
+pub(crate) fn networks(exempt: &ExemptNetworks) -> BTreeSet<IpNet> {
+    exempt.keys().copied().collect()
 }
 
 /// The smallest of these networks that holds an address. A session ends, so any other reason counts
 /// before it.
-pub(crate) fn sparing(spared: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptBecause)> {
-    let holding = spared.iter().filter(|(network, _)| network.contains(&address));
+pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptBecause)> {
+    let holding = exempt.iter().filter(|(network, _)| network.contains(&address));
     let order =
         |(network, by): &(&IpNet, &ExemptBecause)| (**by != ExemptBecause::SignIn, network.prefix_len());
     holding.max_by_key(order).map(|(network, by)| (*network, by))
@@ -155,18 +155,18 @@ mod tests {
     #[test]
     fn what_is_named_is_always_there_and_the_smallest_network_says_why() {
         let network = |text: &str| text.parse::<IpNet>().unwrap();
-        let mut spared = spared(&BTreeSet::from([network("10.0.0.0/8")]));
-        spared.insert(network("10.9.8.7/32"), ExemptBecause::Name("trunk.example.net".to_owned()));
-        let why = |address: [u8; 4]| sparing(&spared, address.into()).map(|(_, by)| by.clone());
+        let mut exempt = exempt_networks(&BTreeSet::from([network("10.0.0.0/8")]));
+        exempt.insert(network("10.9.8.7/32"), ExemptBecause::Name("trunk.example.net".to_owned()));
+        let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
         assert_eq!(why([10, 9, 8, 7]), Some(ExemptBecause::Name("trunk.example.net".to_owned())));
         assert_eq!(why([10, 9, 8, 8]), Some(ExemptBecause::Configuration));
         assert_eq!(why([203, 0, 113, 1]), None);
         for signed_in in [[10, 9, 8, 9], [203, 0, 113, 1]] {
-            spared.insert(IpNet::from(IpAddr::from(signed_in)), ExemptBecause::SignIn);
+            exempt.insert(IpNet::from(IpAddr::from(signed_in)), ExemptBecause::SignIn);
         }
-        let why = |address: [u8; 4]| sparing(&spared, address.into()).map(|(_, by)| by.clone());
+        let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
         assert_eq!(why([10, 9, 8, 9]), Some(ExemptBecause::Configuration));
         assert_eq!(why([203, 0, 113, 1]), Some(ExemptBecause::SignIn));
-        assert!(networks(&spared).contains(&network("10.0.0.0/8")));
+        assert!(networks(&exempt).contains(&network("10.0.0.0/8")));
     }
 }

@@ -42,7 +42,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return context.json(&offline::explain(views, (address, port), now));
     }
     let reads = &call.app.ports.reads;
-    let (cluster, named, spared) = (reads.cluster(), reads.named_by(address), reads.spared(address));
+    let (cluster, named, spared) = (reads.cluster(), reads.named_by(address), reads.exemption_of(address));
     let (here, rights) = (local_facts(&call.app, address), call.rights()?);
     let explained = context.view(|views| {
         let settings = views.settings.current();

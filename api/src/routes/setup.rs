@@ -26,7 +26,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let MachineView { devices, listeners } = call.app.ports.reads.machine().await;
     let remote = call.request.address();
     let held = context.view(|views| views.held(remote, None, context.now()));
-    let spared = call.app.ports.reads.spared(remote).map(|spared| spared.by);
+    let spared = call.app.ports.reads.exemption_of(remote).map(|spared| spared.by);
     context.json(&Setup {
         caller: caller(remote, &held, &call.request.headers, &devices).map(|address| address.to_string()),
         caller_spared: is_spared(&held, spared.as_ref()),

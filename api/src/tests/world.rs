@@ -522,7 +522,7 @@ impl Reads for World {
         }
     }
 
-    fn spared(&self, address: IpAddr) -> Option<ExemptNetwork> {
+    fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork> {
         let network: IpNet = "192.0.2.88/32".parse().unwrap();
         let by = ExemptBecause::Name("trunk.example.net".to_owned());
         network.contains(&address).then_some(ExemptNetwork { network, by })

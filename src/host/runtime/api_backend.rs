@@ -41,7 +41,7 @@ use super::storage::history::HistoryCache;
 use super::storage::log_search::LogSearch;
 use super::tasks::geoip::Examiner;
 use super::workers::Workers;
-use crate::exemptions::sparing;
+use crate::exemptions::exemption_of;
 
 /// How long the driver may take to hash the state.
 const HASH_WITHIN: Duration = Duration::from_secs(5);
@@ -165,9 +165,9 @@ impl Reads for ApiBackend {
         self.host.cluster()
     }
 
-    fn spared(&self, address: IpAddr) -> Option<ExemptNetwork> {
-        let spared = self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner);
-        let (network, by) = sparing(&spared, projections::canonical(address))?;
+    fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork> {
+        let exempt = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
+        let (network, by) = exemption_of(&exempt, projections::canonical(address))?;
         Some(ExemptNetwork { network, by: by.clone() })
     }
 

@@ -64,7 +64,7 @@ impl<'a> Reloader<'a> {
         if let Some(transport) = transport {
             host.server.set_names(api_server::names(&config), transport);
         }
-        if let Some(resolve) = host.spared.reload(&config.firewall, &self.started.data) {
+        if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.started.data) {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
         host.handle.wake_tasks();

@@ -130,7 +130,7 @@ pub(crate) struct Host {
     /// Ends the server when it turns true.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
-    pub(crate) spared: Exemptions,
+    pub(crate) exemptions: Exemptions,
     pub(crate) engines: Arc<EngineHost>,
 }
 
@@ -162,7 +162,7 @@ impl Host {
         let startup = Startup { config, tokio, host: &host, workers, urgent };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
-        let (firewall_handle, spared) = (firewall.firewall_handle.clone(), firewall.spared.clone());
+        let (firewall_handle, exemptions) = (firewall.firewall_handle.clone(), firewall.exemptions.clone());
         let services = startup.start_services(&firewall_handle);
         let transport = startup.start_transport(peers, instance, &services, &firewall_handle)?;
         let writer = start_writer(wal, &transport, &host.inbox)?;
@@ -201,7 +201,7 @@ impl Host {
             server,
             stop,
             signals,
-            spared,
+            exemptions,
             engines,
         })
     }
@@ -223,7 +223,7 @@ struct Firewall {
     /// The last committed entry at the start.
     decided: LogIndex,
     block_feed: BlockFeed,
-    spared: Exemptions,
+    exemptions: Exemptions,
 }
 
 /// Services for other hosts and for people.
@@ -245,22 +245,22 @@ impl Startup<'_> {
         layout: Layout,
         decided: LogIndex,
     ) -> anyhow::Result<(Firewall, JoinHandle<()>)> {
-        let spared = Exemptions::new(self.config, self.host.clocks.clone());
-        *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared.now([]);
-        if let Some(resolve) = spared.resolve(&self.config.data) {
+        let exemptions = Exemptions::new(self.config, self.host.clocks.clone());
+        *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions.now([]);
+        if let Some(resolve) = exemptions.resolve(&self.config.data) {
             self.start_task(resolve);
         }
         let setup = worker::Setup {
             workers: Arc::clone(self.workers),
             layout,
             connection_ports: connection_ports(&self.config.surroundings),
-            never_block: networks(&spared.now([])),
+            never_block: networks(&exemptions.now([])),
         };
         let block_feed = BlockFeed::default();
         let started =
             worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.urgent);
         let (firewall_handle, status, thread) = started.context("start the firewall's thread")?;
-        Ok((Firewall { firewall_handle, status, decided, block_feed, spared }, thread))
+        Ok((Firewall { firewall_handle, status, decided, block_feed, exemptions }, thread))
     }
 
     /// Starts the services for other hosts and for people.
@@ -492,7 +492,7 @@ impl Startup<'_> {
             tracing::warn!(%decided, "the kernel does not hold all blocks yet; starting the sensors anyway");
         }
         let settings = self.host.views().settings.current().clone();
-        let never_block = networks(&firewall.spared.now([]));
+        let never_block = networks(&firewall.exemptions.now([]));
         let surroundings = &self.config.surroundings;
         let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
         let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
@@ -519,7 +519,7 @@ impl Startup<'_> {
         sensors: &Arc<sensor::SensorState>,
         server: &Server,
     ) -> anyhow::Result<()> {
-        let Firewall { firewall_handle, status, spared, .. } = firewall;
+        let Firewall { firewall_handle, status, exemptions, .. } = firewall;
         let HostServices { geo, selftest, .. } = services;
         let host = || Arc::clone(self.host);
         self.start_task(CountryBlocks::new(host(), geo.clone(), firewall_handle.clone()));
@@ -546,7 +546,7 @@ impl Startup<'_> {
             kernel: kernel_release(),
             space: disk_space::watch(&self.config.data).context("start the thread that watches the disk")?,
             geo,
-            spared,
+            exemptions,
             signed_in: server.session_sources(),
         });
         self.start_task(VersionReporter { host: host(), kernel: kernel_release() });

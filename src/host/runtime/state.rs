@@ -38,7 +38,7 @@ pub(crate) struct SharedState {
     /// The cluster as last seen; `None` before the first tick.
     pub(crate) cluster: RwLock<Option<ClusterOverview>>,
     /// Networks that this host never drops, whatever the log says.
-    pub(crate) spared: RwLock<ExemptNetworks>,
+    pub(crate) exempt_networks: RwLock<ExemptNetworks>,
     /// The valid feeds whose files are here.
     pub(crate) feeds: RwLock<Vec<LoadedFeed>>,
     /// Counters for monitoring.
@@ -79,7 +79,7 @@ impl SharedState {
             trust: watch::Sender::new(node.trust()),
             certificates: watch::Sender::default(),
             cluster: RwLock::new(None),
-            spared: RwLock::default(),
+            exempt_networks: RwLock::default(),
             feeds: RwLock::default(),
             monitoring_counters: MonitoringCounters::default(),
             registered: RecentRegistrations::default(),

@@ -178,7 +178,7 @@ impl FirewallHandle {
     /// Replaces the networks that this host never drops, whatever the log says. Returns false if
     /// the queue is full: call again then.
     #[must_use]
-    pub(crate) fn spare(&self, networks: BTreeSet<IpNet>) -> bool {
+    pub(crate) fn set_exemptions(&self, networks: BTreeSet<IpNet>) -> bool {
         self.offer(FirewallCommand::SetExemptions { networks })
     }
 
@@ -188,7 +188,7 @@ impl FirewallHandle {
     }
 
     /// Exempts registered sources from country blocks.
-    pub(crate) fn welcome(&self, sources: Vec<IpAddr>) {
+    pub(crate) fn exempt_registered(&self, sources: Vec<IpAddr>) {
         self.offer(FirewallCommand::ExemptRegistered { sources });
     }
 

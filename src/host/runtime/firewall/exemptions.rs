@@ -47,7 +47,7 @@ struct Shared {
 impl Exemptions {
     /// Reads gateways and resolvers of this machine, and the last answers for names.
     pub(crate) fn new(config: &Config, clocks: Clocks) -> Self {
-        let lasting = exemptions::spared(&config.firewall.never_block);
+        let lasting = exemptions::exempt_networks(&config.firewall.never_block);
         let (names, data) = (config.firewall.never_block_names.clone(), DataDirectory::open(&config.data));
         let kept = data.text(FILE).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
@@ -69,7 +69,7 @@ impl Exemptions {
     /// Takes another configuration, reads gateways and resolvers again, and goes on as
     /// [`Self::resolve`].
     pub(crate) fn reload(&self, config: &FirewallConfig, data: &Path) -> Option<ResolveNames> {
-        let lasting = exemptions::spared(&config.never_block);
+        let lasting = exemptions::exempt_networks(&config.never_block);
         {
             let mut shared = self.lock();
             shared.known = Names::read(&shared.known.write(), &config.never_block_names);

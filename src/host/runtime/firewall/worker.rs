@@ -527,10 +527,10 @@ impl FirewallWorker {
             // Sensors report a registered source once an hour, and none that a country block drops.
             let lasts = |until: Timestamp| until.since(now);
             let known = self.host.state.registered.all(now);
-            let welcome = known
+            let exempt = known
                 .into_iter()
                 .map(|(address, until)| Change::ExemptRegistered { address, lasts: lasts(until) });
-            self.apply(&welcome.collect::<Vec<_>>(), now);
+            self.apply(&exempt.collect::<Vec<_>>(), now);
         }
         self.is_loading = true;
         self.loads_countries_since.get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.

@@ -23,7 +23,7 @@ pub(crate) struct Partners {
     known: BTreeSet<(IpAddr, IpAddr)>,
     removed: Vec<IpAddr>,
     /// The time of the newest report that the firewall has heard of.
-    welcomed_upto: Timestamp,
+    exempted_upto: Timestamp,
     next_poll: Duration,
     next_reminder: Duration,
 }
@@ -35,7 +35,7 @@ impl Partners {
             registered,
             known: BTreeSet::new(),
             removed: Vec::new(),
-            welcomed_upto: Timestamp::ZERO,
+            exempted_upto: Timestamp::ZERO,
             next_poll,
             next_reminder,
         }
@@ -53,22 +53,22 @@ impl Partners {
         if is_reminder {
             self.next_reminder = now.monotonic + REMIND_INTERVAL;
         }
-        let welcomed_upto = self.welcomed_upto;
+        let exempted_upto = self.exempted_upto;
         let mut known = BTreeSet::new();
-        let mut welcome = Vec::new();
+        let mut exempt = Vec::new();
         for pair in views.known_sources.pairs(now.wall) {
             if pair.is_partner {
                 known.insert((pair.system, pair.source));
             }
-            if welcomed_upto < pair.seen_at || (pair.is_partner && is_reminder) {
-                welcome.push(pair.source);
+            if exempted_upto < pair.seen_at || (pair.is_partner && is_reminder) {
+                exempt.push(pair.source);
             }
-            self.welcomed_upto = self.welcomed_upto.max(pair.seen_at);
+            self.exempted_upto = self.exempted_upto.max(pair.seen_at);
         }
-        welcome.dedup();
-        if !welcome.is_empty() {
-            self.registered.note(&welcome, now.wall);
-            firewall_handle.welcome(welcome);
+        exempt.dedup();
+        if !exempt.is_empty() {
+            self.registered.note(&exempt, now.wall);
+            firewall_handle.exempt_registered(exempt);
         }
         self.known = known;
     }

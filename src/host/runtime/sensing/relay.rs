@@ -306,7 +306,7 @@ impl Relay {
             }
             Report::Registered(sources) => {
                 host.state.registered.note(&sources, now);
-                actuator.welcome(sources);
+                actuator.exempt_registered(sources);
             }
             Report::Systems { active, flooded } => {
                 shared.set_systems(&self.name(), active);

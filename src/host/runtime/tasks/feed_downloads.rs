@@ -202,7 +202,7 @@ impl FeedDownloadTask {
             }
             None => url.to_owned(),
         };
-        let fetcher = Fetcher::new(self.outside.clone(), self.spared().iter().map(IpNet::addr));
+        let fetcher = Fetcher::new(self.outside.clone(), self.exempt_networks().iter().map(IpNet::addr));
         let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: Some(known) };
         Ok(fetcher.fetch(wanted).await.map_err(|error| error.reason))
     }
@@ -232,9 +232,9 @@ impl FeedDownloadTask {
         mut download: Download,
         bytes: Vec<u8>,
     ) -> Result<(Download, Option<String>), String> {
-        let (spared, now, key) = (self.spared(), self.now(), self.key(&download.url));
+        let (exempt, now, key) = (self.exempt_networks(), self.now(), self.key(&download.url));
         let reading =
-            tokio::task::spawn_blocking(move || (download.pages.add(&bytes, &spared, now), download));
+            tokio::task::spawn_blocking(move || (download.pages.add(&bytes, &exempt, now), download));
         let (summary, mut download) = reading.await.map_err(|_| "it cannot be read".to_owned())?;
         let hidden = |text: String| {
             if key.is_some() { "its answer is not a list; check the URL and the key".into() } else { text }
@@ -283,13 +283,13 @@ impl FeedDownloadTask {
     }
 
     /// The cluster's hosts and this host's exemptions.
-    fn spared(&self) -> Vec<IpNet> {
+    fn exempt_networks(&self) -> Vec<IpNet> {
         let views = self.host.views();
         let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        let mut spared: Vec<IpNet> =
+        let mut exempt: Vec<IpNet> =
             members.flat_map(|row| row.addresses.iter().copied().map(IpNet::from)).collect();
-        let own = self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner);
-        spared.extend(own.keys().copied());
-        spared
+        let own = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
+        exempt.extend(own.keys().copied());
+        exempt
     }
 }

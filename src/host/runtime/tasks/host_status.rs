@@ -37,7 +37,7 @@ pub(crate) struct StatusReporter {
     pub(crate) kernel: String,
     pub(crate) space: Space,
     pub(crate) geo: Geo,
-    pub(crate) spared: Exemptions,
+    pub(crate) exemptions: Exemptions,
     pub(crate) signed_in: SessionSources,
 }
 
@@ -47,10 +47,10 @@ impl BackgroundTask for StatusReporter {
 
     async fn run_once(&mut self) -> TaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
-        let spared = self.spared.now(self.signed_in.now());
-        let is_new = *self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner) != spared;
-        if is_new && self.firewall_handle.spare(networks(&spared)) {
-            *self.host.state.spared.write().unwrap_or_else(PoisonError::into_inner) = spared;
+        let exemptions = self.exemptions.now(self.signed_in.now());
+        let is_new = *self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner) != exemptions;
+        if is_new && self.firewall_handle.set_exemptions(networks(&exemptions)) {
+            *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions;
             self.host.wake_tasks();
         }
         TaskOutcome::ok(Next::After(REPORT_INTERVAL))

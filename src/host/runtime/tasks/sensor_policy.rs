@@ -74,7 +74,7 @@ impl BackgroundTask for SensorPolicy {
     const PAUSE: Duration = Duration::from_millis(200);
 
     async fn run_once(&mut self) -> TaskOutcome {
-        let never_block = networks(&self.host.state.spared.read().unwrap_or_else(PoisonError::into_inner));
+        let never_block = networks(&self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
             self.known_sources.poll(&views, &self.firewall_handle, self.host.clocks.now());

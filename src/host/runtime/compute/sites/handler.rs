@@ -278,10 +278,10 @@ impl SiteHandler {
         if is_early {
             return Ok(false);
         }
-        let (files, spared) = (Arc::clone(&self.files), host.hosts_addresses());
+        let (files, exempt) = (Arc::clone(&self.files), host.hosts_addresses());
         let storing = tokio::task::spawn_blocking(move || {
-            let spared = Vec::from_iter(spared.into_iter().map(IpNet::from));
-            let (named, left_out) = match feeds::read(blocked.as_bytes(), &spared) {
+            let exempt = Vec::from_iter(exempt.into_iter().map(IpNet::from));
+            let (named, left_out) = match feeds::read(blocked.as_bytes(), &exempt) {
                 Ok(read) => (read.named, read.left_out),
                 Err(_) => (FeedEntries::of(std::iter::empty()), blocked.lines().count()),
             };
