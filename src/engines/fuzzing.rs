@@ -46,8 +46,8 @@ pub fn export(bytes: &[u8]) {
 pub fn ova(bytes: &[u8]) {
     const MAX_RATIO_OF_GZIP: usize = 1_032;
     let mut disk_bytes = 0;
-    let count = |piece: &[u8]| {
-        disk_bytes += piece.len();
+    let count = |chunk: &[u8]| {
+        disk_bytes += chunk.len();
         Ok(())
     };
     let _refused_or_whole = ova::unpack(Cursor::new(bytes), count, &CallContext::default());

@@ -24,7 +24,7 @@ const MAX_OUTPUT: u64 = 16 << 20;
 /// The capacity of a pipe that carries a stream. A large one saves context switches.
 const PIPE_BYTES: usize = 1 << 20;
 /// A stream is passed on in pieces of this size, which stay in the processor's cache.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// How long a partly filled buffer of a stream may wait before it is passed on.
 const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
@@ -120,19 +120,19 @@ pub(crate) fn copy_output(
     context: &CallContext,
 ) -> Result<(), Problem> {
     read_from(command, context, |pipe| {
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut chunk = vec![0; CHUNK_BYTES];
         loop {
             let (mut length, started) = (0, Instant::now());
-            while let Some(rest @ [_, ..]) = piece.get_mut(length..) {
+            while let Some(rest @ [_, ..]) = chunk.get_mut(length..) {
                 let count = pipe.read(rest)?;
                 length += count;
                 if count == 0 || MAX_BUFFER_DELAY < started.elapsed() {
                     break;
                 }
             }
-            match piece.get(..length) {
+            match chunk.get(..length) {
                 Some([]) | None => return Ok(()),
-                Some(piece) => out.write_all(piece)?,
+                Some(chunk) => out.write_all(chunk)?,
             }
         }
     })

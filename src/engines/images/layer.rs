@@ -33,7 +33,7 @@ const MAX_BYTES_IN_MEMORY: usize = 128 << 20;
 /// The most components that a path in an image may have.
 pub(super) const MAX_DEPTH: usize = 128;
 /// A file is written in pieces of this size.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// The set-user-id and set-group-id bits of a mode.
 const SET_ID_BITS: u32 = 0o6000;
 const SET_USER_ID_BIT: u32 = 0o4000;
@@ -74,7 +74,7 @@ pub(super) struct Unpacker<'a> {
     role: Role,
     space_guard: &'a mut SpaceGuard,
     context: &'a CallContext,
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
     own: BTreeSet<PathBuf>,
     /// The ACLs, which are set last: they may name accounts that come later in the archive, and
@@ -115,7 +115,7 @@ impl<'a> Unpacker<'a> {
             role,
             space_guard,
             context,
-            piece: vec![0; PIECE_BYTES],
+            chunk: vec![0; CHUNK_BYTES],
             own: BTreeSet::new(),
             acls: Vec::new(),
             times: Vec::new(),
@@ -344,12 +344,12 @@ impl<'a> Unpacker<'a> {
     }
 
     fn write_extent(&mut self, file: &File, extent: Extent, data: &mut impl Read) -> io::Result<()> {
-        for done in (0..extent.length).step_by(PIECE_BYTES) {
+        for done in (0..extent.length).step_by(CHUNK_BYTES) {
             self.context.check().map_err(io::Error::other)?;
-            let (piece, _) = self.piece.split_at_mut((extent.length - done).min(PIECE_BYTES as u64) as usize);
-            data.read_exact(piece)?;
-            self.space_guard.take_data(piece.len())?;
-            file.write_all_at(piece, extent.offset + done)?;
+            let (chunk, _) = self.chunk.split_at_mut((extent.length - done).min(CHUNK_BYTES as u64) as usize);
+            data.read_exact(chunk)?;
+            self.space_guard.take_data(chunk.len())?;
+            file.write_all_at(chunk, extent.offset + done)?;
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ fn has_efi_partition(start: &[u8]) -> bool {
 /// Whether the MBR could boot under a BIOS. Unknown boot code is assumed to work.
 fn may_boot_from_bios(start: &[u8]) -> bool {
     let code = start.get(MBR_BOOT_CODE).unwrap_or_default();
-    if CHAIN_LOADERS.iter().any(|known| code.windows(known.len()).any(|piece| piece == *known)) {
+    if CHAIN_LOADERS.iter().any(|known| code.windows(known.len()).any(|chunk| chunk == *known)) {
         return mbr_partitions(start).iter().any(|partition| partition[0] == ACTIVE_PARTITION_FLAG);
     }
     code.iter().any(|byte| *byte != 0)

@@ -97,10 +97,10 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     match form {
         Form::Ova => {
             let (pool, mut written) = (Capacity::of(draft)?, 0);
-            let write = |piece: &[u8]| {
-                written += piece.len() as u64;
+            let write = |chunk: &[u8]| {
+                written += chunk.len() as u64;
                 pool.admit("the machine's disk", written)?;
-                (&copy).write_all(piece).failed_to("unpack the OVA")
+                (&copy).write_all(chunk).failed_to("unpack the OVA")
             };
             ova::unpack(given, write, context)?
         }

@@ -16,7 +16,7 @@ use crate::records;
 
 /// The most members: a disk of 8 TiB in the usual pieces of 2 GiB.
 const MAX_MEMBERS: usize = 4_096;
-const PIECE_BYTES: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 const DISK_ENDINGS: [&str; 5] = [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"];
 const AGAIN: &str = "copy or download it again, or unpack it with tar and give its disk";
 
@@ -61,8 +61,8 @@ pub(crate) fn unpack(
     let mut start = [0; 2];
     ova.open(disk)?.read_exact(&mut start).map_err(unreadable)?;
     match start {
-        [0x1f, 0x8b] => for_each_piece(MultiGzDecoder::new(ova.open(disk)?), write, context),
-        _ => for_each_piece(ova.open(disk)?, write, context),
+        [0x1f, 0x8b] => for_each_chunk(MultiGzDecoder::new(ova.open(disk)?), write, context),
+        _ => for_each_chunk(ova.open(disk)?, write, context),
     }
 }
 
@@ -90,8 +90,8 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// A file, or its numbered pieces.
     fn open(&mut self, name: &str) -> Result<Joined<'_, R>, Problem> {
         let prefix = format!("{name}.0");
-        let pieces = self.members.range(prefix.clone()..).take_while(|(own, _)| own.starts_with(&prefix));
-        let names = match pieces.count() {
+        let chunks = self.members.range(prefix.clone()..).take_while(|(own, _)| own.starts_with(&prefix));
+        let names = match chunks.count() {
             0 => vec![name.to_owned()],
             count => (0..count).rev().map(|number| format!("{name}.{number:09}")).collect(),
         };
@@ -174,10 +174,10 @@ impl<R: Read + Seek> Ova<'_, R> {
                 continue;
             }
             let mut hash = Context::new(algorithm);
-            for_each_piece(
+            for_each_chunk(
                 self.open(name)?,
-                |piece| {
-                    hash.update(piece);
+                |chunk| {
+                    hash.update(chunk);
                     Ok(())
                 },
                 context,
@@ -204,17 +204,17 @@ impl<R: Read + Seek> Read for Joined<'_, R> {
     }
 }
 
-fn for_each_piece(
+fn for_each_chunk(
     mut file: impl Read,
     mut take: impl FnMut(&[u8]) -> Result<(), Problem>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let (mut piece, mut done) = (Vec::new(), 0);
-    while file.by_ref().take(PIECE_BYTES).read_to_end(&mut piece).map_err(unreadable)? != 0 {
-        context.check().and_then(|()| take(&piece))?;
-        done += piece.len() as u64;
+    let (mut chunk, mut done) = (Vec::new(), 0);
+    while file.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(unreadable)? != 0 {
+        context.check().and_then(|()| take(&chunk))?;
+        done += chunk.len() as u64;
         context.report(done, None);
-        piece.clear();
+        chunk.clear();
     }
     Ok(())
 }

@@ -185,12 +185,12 @@ impl Lines {
         }
         self.total_bytes += new.len() as u64;
         let mut lines = Vec::new();
-        for piece in new.split_inclusive(|byte| *byte == b'\n') {
-            self.unfinished.extend(piece.strip_suffix(b"\n").unwrap_or(piece));
+        for chunk in new.split_inclusive(|byte| *byte == b'\n') {
+            self.unfinished.extend(chunk.strip_suffix(b"\n").unwrap_or(chunk));
             if self.unfinished.len() >= MAX_LINE_BYTES {
                 return Err(io::Error::other("a line of its output is longer than 512 MiB"));
             }
-            lines.extend(piece.ends_with(b"\n").then(|| std::mem::take(&mut self.unfinished)));
+            lines.extend(chunk.ends_with(b"\n").then(|| std::mem::take(&mut self.unfinished)));
         }
         lines
             .extend((has_ended && !self.unfinished.is_empty()).then(|| std::mem::take(&mut self.unfinished)));

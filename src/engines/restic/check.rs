@@ -168,10 +168,10 @@ fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
 }
 
 fn hash_of(path: &Path) -> io::Result<String> {
-    let (file, mut hash, mut piece) = (records::open_regular_file(path)?, Context::new(&SHA256), Vec::new());
-    while (&file).take(1 << 20).read_to_end(&mut piece)? != 0 {
-        hash.update(&piece);
-        piece.clear();
+    let (file, mut hash, mut chunk) = (records::open_regular_file(path)?, Context::new(&SHA256), Vec::new());
+    while (&file).take(1 << 20).read_to_end(&mut chunk)? != 0 {
+        hash.update(&chunk);
+        chunk.clear();
     }
     Ok(HEXLOWER.encode(hash.finish().as_ref()))
 }

@@ -28,7 +28,7 @@ const LIMIT_FILE: &str = "snapshot-hook-seconds";
 /// How many bytes from the end of a failed hook's output are added to the server's output.
 const KEPT_BYTES: usize = 4_096;
 /// The most bytes that are read from a hook's output at once.
-const PIECE_BYTES: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
@@ -160,7 +160,7 @@ impl HookOutput {
 
     /// Reads what is in the pipe, and returns whether more can come.
     fn read(&mut self) -> bool {
-        let result = (&self.pipe).take(PIECE_BYTES).read_to_end(&mut self.tail);
+        let result = (&self.pipe).take(CHUNK_BYTES).read_to_end(&mut self.tail);
         self.tail.drain(..self.tail.len().saturating_sub(KEPT_BYTES));
         !matches!(result, Ok(0))
     }

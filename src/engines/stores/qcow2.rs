@@ -36,7 +36,7 @@ const LABEL_FILE: &str = "label";
 /// The name of the file that says why a snapshot had to read its whole disk.
 const REMARK_FILE: &str = "remark";
 /// A stream is passed on in pieces of this size.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 pub(super) struct Qcow2 {
     tree: Tree,
@@ -260,7 +260,7 @@ impl VolumeStore for Qcow2 {
 
     fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
         let (folder, base) = (self.files(header.vps, header.snapshot)?, self.base(header)?);
-        let mut out = BufWriter::with_capacity(PIECE_BYTES, out);
+        let mut out = BufWriter::with_capacity(CHUNK_BYTES, out);
         stream::write(&folder, base.as_deref(), &mut out, context).map_err(failed("read the snapshot"))
     }
 

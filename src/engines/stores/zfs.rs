@@ -282,9 +282,9 @@ impl Zfs {
                 receive.args(["receive", "-u"]).arg(partial_snapshot_name(&line, header));
                 let fed = program::write_to("zfs receive", &mut receive, context, |pipe| {
                     pipe.write_all(&start)?;
-                    while let piece @ [_, ..] = input.fill_buf()? {
+                    while let chunk @ [_, ..] = input.fill_buf()? {
                         can_repeat = false;
-                        let count = pipe.write(piece)?;
+                        let count = pipe.write(chunk)?;
                         input.consume(count);
                     }
                     Ok(())

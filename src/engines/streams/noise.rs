@@ -15,7 +15,7 @@ use super::tcp::Probe;
 use super::{local, rate, timed_out};
 
 const TEST_DATA_BYTES: u64 = 16 << 20;
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// The longest time that a measurement runs; the rate is computed from what has arrived by then.
 const MAX_MEASURING_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the target's first answer.
@@ -61,9 +61,9 @@ async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u
 
 async fn send_test_data(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     let mut noise = blake3::Hasher::new().finalize_xof();
-    let mut bytes = Head { kind: Kind::Data, length: PIECE_BYTES, hash: [0; 32] }.encode();
-    bytes.resize(HEAD_BYTES + PIECE_BYTES, 0);
-    for _ in 0..TEST_DATA_BYTES / PIECE_BYTES as u64 {
+    let mut bytes = Head { kind: Kind::Data, length: CHUNK_BYTES, hash: [0; 32] }.encode();
+    bytes.resize(HEAD_BYTES + CHUNK_BYTES, 0);
+    for _ in 0..TEST_DATA_BYTES / CHUNK_BYTES as u64 {
         noise.fill(bytes.split_at_mut(HEAD_BYTES).1);
         frame::write(output, &bytes).await?;
     }

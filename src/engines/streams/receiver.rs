@@ -22,7 +22,7 @@ use crate::wire::Side;
 /// reset could discard that message.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The size of the buffer in which received bytes are forwarded to the engine service.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// The terms on which a snapshot of another cluster is received.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,36 +154,36 @@ async fn forward_to_service(
     watchdog: &Watchdog,
     base: &OnceLock<Option<RecoveryPointId>>,
 ) -> io::Error {
-    let mut piece = Vec::with_capacity(PIECE_BYTES);
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     while base.get().is_none() {
-        match frame::read(source, &mut piece).await {
+        match frame::read(source, &mut chunk).await {
             Ok(Some(Message::Busy)) => {}
             Ok(Some(Message::Plan(plan))) => drop(base.set(plan.base.map(|(point, _)| point))),
             Ok(_) => drop(base.set(None)),
             Err(error) => return error,
         }
-        if service.write_all(&piece).await.is_err() {
+        if service.write_all(&chunk).await.is_err() {
             return pending().await;
         }
         watchdog.progress();
     }
     loop {
-        piece.clear();
-        match source.read_buf(&mut piece).await {
+        chunk.clear();
+        match source.read_buf(&mut chunk).await {
             Ok(0) => return io::ErrorKind::UnexpectedEof.into(),
             Ok(_) => {}
             Err(error) => return error,
         }
         // TLS gives one record at a time, so gather those that are ready. An error here is returned
         // again by the next read.
-        while piece.len() < PIECE_BYTES {
+        while chunk.len() < CHUNK_BYTES {
             tokio::select! {
                 biased;
-                read = source.read_buf(&mut piece) => if !matches!(read, Ok(1..)) { break },
+                read = source.read_buf(&mut chunk) => if !matches!(read, Ok(1..)) { break },
                 () = std::future::ready(()) => break,
             }
         }
-        if service.write_all(&piece).await.is_err() {
+        if service.write_all(&chunk).await.is_err() {
             // The service has stopped reading. The other direction reads its error and ends the
             // transfer.
             return pending().await;

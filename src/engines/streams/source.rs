@@ -103,10 +103,10 @@ impl Write for OutgoingStream<'_> {
             return Err(differs());
         }
         let to_skip = self.prefix.map(|(length, _)| length - self.hasher.count());
-        let piece = bytes.split_at(to_skip.unwrap_or(MAX_BODY as u64).min(bytes.len() as u64) as usize).0;
-        self.hasher.update(piece);
+        let chunk = bytes.split_at(to_skip.unwrap_or(MAX_BODY as u64).min(bytes.len() as u64) as usize).0;
+        self.hasher.update(chunk);
         match self.prefix {
-            None => self.part.line.send_data(piece, self.hasher.finalize().into())?,
+            None => self.part.line.send_data(chunk, self.hasher.finalize().into())?,
             Some((length, _)) if self.hasher.count() < length => {
                 self.part.context.report(self.hasher.count(), None)
             }
@@ -119,7 +119,7 @@ impl Write for OutgoingStream<'_> {
                 return Err(differs());
             }
         }
-        Ok(piece.len())
+        Ok(chunk.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {

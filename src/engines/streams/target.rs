@@ -19,7 +19,7 @@ use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream};
 const ACK_BYTES: u64 = 1 << 20;
 const ACK_INTERVAL: Duration = Duration::from_millis(100);
 /// The size of the buffer for reading the spool, the file with the bytes of an earlier attempt.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// After this many bytes, network buffers no longer hide the speed of the link.
 const SAMPLE_BYTES: u64 = 32 << 20;
 /// Above this speed, a little over 1 Gbit/s, sending bytes again is as fast as resuming from a
@@ -81,9 +81,9 @@ fn receive_stream(
     let spare = spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
     let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes), ..pool };
     let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
-    let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; PIECE_BYTES]);
-    while let count @ 1.. = spool.read(&mut piece)? {
-        hasher.update(piece.split_at(count).0);
+    let (mut hasher, mut chunk) = (blake3::Hasher::new(), vec![0; CHUNK_BYTES]);
+    while let count @ 1.. = spool.read(&mut chunk)? {
+        hasher.update(chunk.split_at(count).0);
         part.context.check().map_err(io::Error::other)?;
         part.context.report(hasher.count(), None);
     }
@@ -108,7 +108,7 @@ fn receive_stream(
         to_spool: if is_small_change { 0 } else { spare / 2 },
         fetched: (0, Duration::ZERO),
         hasher,
-        piece: Vec::new(),
+        chunk: Vec::new(),
         taken: 0,
         acked: None,
         has_ended: false,
@@ -173,7 +173,7 @@ struct IncomingStream<'a> {
     /// The bytes from the connection, and the time spent waiting for them.
     fetched: (u64, Duration),
     hasher: blake3::Hasher,
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     taken: usize,
     acked: Option<(u64, Instant)>,
     has_ended: bool,
@@ -181,9 +181,9 @@ struct IncomingStream<'a> {
 
 impl IncomingStream<'_> {
     fn replay(&mut self) -> io::Result<()> {
-        self.piece.resize(self.to_replay.min(PIECE_BYTES as u64) as usize, 0);
-        self.spool.read_exact(&mut self.piece)?;
-        self.to_replay -= self.piece.len() as u64;
+        self.chunk.resize(self.to_replay.min(CHUNK_BYTES as u64) as usize, 0);
+        self.spool.read_exact(&mut self.chunk)?;
+        self.to_replay -= self.chunk.len() as u64;
         self.part.context.report(self.hasher.count() - self.to_replay, None);
         Ok(())
     }
@@ -199,19 +199,19 @@ impl IncomingStream<'_> {
         if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_INTERVAL <= at.elapsed()) {
             self.ack()?;
         }
-        let (asked, frame) = (Instant::now(), self.part.line.read(&mut self.piece)?);
-        self.fetched = (self.fetched.0 + self.piece.len() as u64, self.fetched.1 + asked.elapsed());
+        let (asked, frame) = (Instant::now(), self.part.line.read(&mut self.chunk)?);
+        self.fetched = (self.fetched.0 + self.chunk.len() as u64, self.fetched.1 + asked.elapsed());
         if is_fast(self.fetched) {
             self.to_spool = 0;
         }
         match frame {
-            (head, None) if self.hasher.update(&self.piece).finalize() == head.hash => {
-                let left = self.to_spool.checked_sub(self.piece.len() as u64);
-                self.to_spool = left.filter(|_| self.spool.write_all(&self.piece).is_ok()).unwrap_or(0);
+            (head, None) if self.hasher.update(&self.chunk).finalize() == head.hash => {
+                let left = self.to_spool.checked_sub(self.chunk.len() as u64);
+                self.to_spool = left.filter(|_| self.spool.write_all(&self.chunk).is_ok()).unwrap_or(0);
                 Ok(())
             }
             (_, Some(Message::End(length, hash))) if length == offset && self.hasher.finalize() == hash => {
-                self.piece.clear();
+                self.chunk.clear();
                 self.has_ended = true;
                 self.ack()
             }
@@ -223,7 +223,7 @@ impl IncomingStream<'_> {
 
 impl BufRead for IncomingStream<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.piece.len() <= self.taken && !self.has_ended {
+        while self.chunk.len() <= self.taken && !self.has_ended {
             self.taken = 0;
             let result = match self.to_replay {
                 0 => self.fetch().inspect_err(|error| cancel_if_disconnected(self.part, error)),
@@ -232,11 +232,11 @@ impl BufRead for IncomingStream<'_> {
             // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
             // stream or for an error of its own pipe.
             result
-                .inspect_err(|_| self.piece.clear())
+                .inspect_err(|_| self.chunk.clear())
                 .map_err(failed("read the stream"))
                 .map_err(io::Error::other)?;
         }
-        Ok(self.piece.get(self.taken..).unwrap_or_default())
+        Ok(self.chunk.get(self.taken..).unwrap_or_default())
     }
 
     fn consume(&mut self, count: usize) {

@@ -50,7 +50,7 @@ const MAKING: &str = ".recovering";
 /// Hexadecimal digits of the new cluster's id in the names of its files.
 const MARK: usize = 8;
 /// Bytes of entries copied at once.
-const PIECE: u64 = 1 << 20;
+const CHUNK: u64 = 1 << 20;
 /// Observations copied at once.
 const RECORDS: usize = 256;
 /// Small files that are copied: the host's identity, its panic-open order, the addresses of names
@@ -382,7 +382,7 @@ fn copy_entries(
     let reader = old.reader();
     let mut next = new.reader().last().index.next();
     while next <= last {
-        let entries = reader.entries(next, last.next(), PIECE)?;
+        let entries = reader.entries(next, last.next(), CHUNK)?;
         let upto = entries.last().ok_or_else(|| anyhow!("entry {next} is not in the log"))?.index;
         new.append(&Batch {
             hard_state: committed(found, upto),

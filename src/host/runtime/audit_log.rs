@@ -19,7 +19,7 @@ use crate::audit::{self, Bookmark, StoredLog, Survey};
 /// Proofs that are written at once; each reads the whole log on one core.
 const PROOFS: usize = 2;
 /// Bytes of a proof that are passed on at once.
-const PIECE: usize = 64 << 10;
+const CHUNK: usize = 64 << 10;
 
 /// Copies share what searches have learnt.
 #[derive(Clone)]
@@ -69,16 +69,16 @@ impl AuditLog for AuditReader {
 
     fn proof(&self, query: Query) -> Result<Pieces, PastError> {
         let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
-        let (own, (sender, pieces)) = (self.clone(), mpsc::channel(1));
+        let (own, (sender, chunks)) = (self.clone(), mpsc::channel(1));
         spawn_blocking(move || {
-            let mut out = BufWriter::with_capacity(PIECE, Sink(&sender));
+            let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
             let written = own.log().and_then(|log| audit::prove(&log, &Survey::of(&log)?, &query, &mut out));
             drop((out, permit));
             if let Some(error) = written.err().filter(|_| !sender.is_closed()) {
                 let _ = sender.blocking_send(Err(unreadable(error))); // The client may have left.
             }
         });
-        Ok(pieces)
+        Ok(chunks)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::lxc::attach::Attached;
 use crate::service::session::Session;
 
 /// The most bytes of one read, which is the usual capacity of a pipe.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// How often the start of a command with a terminal is looked for. No event reports it.
 const START_CHECK_INTERVAL: Duration = Duration::from_millis(4);
 /// After a command's end, its terminal is closed once the service has waited this long for output,
@@ -37,8 +37,8 @@ pub(super) fn from_pipes(
             if has_ended {
                 // A daemon may keep the pipe open, so only the bytes that are in it now are sent.
                 let mut rest = pipe.take(ioctl_fionread(pipe)?);
-                while send_piece(&mut rest, *frame, session)?.is_some_and(|count| count > 0) {}
-            } else if send_piece(pipe, *frame, session)?.is_none() {
+                while send_chunk(&mut rest, *frame, session)?.is_some_and(|count| count > 0) {}
+            } else if send_chunk(pipe, *frame, session)?.is_none() {
                 *open = None;
             }
         }
@@ -76,7 +76,7 @@ pub(super) fn from_terminal(
         );
         let [has_ended, has_command_ended, _] = wait(session, watched, allowance.map(|(time, _)| time))?;
         let waited = start.elapsed();
-        let count = send_piece(master, Frame::Data, session)?;
+        let count = send_chunk(master, Frame::Data, session)?;
         if has_ended && count.is_none_or(|count| count == 0) {
             return Ok(());
         }
@@ -110,19 +110,19 @@ fn wait<const COUNT: usize>(
 }
 
 /// Sends what one read gives, and returns the number of bytes. `None`: the source is closed.
-fn send_piece(
+fn send_chunk(
     mut source: impl Read,
     frame: fn(Vec<u8>) -> Frame,
     session: &Session,
 ) -> io::Result<Option<usize>> {
-    let mut piece = vec![0; PIECE_BYTES];
-    match source.read(&mut piece) {
+    let mut chunk = vec![0; CHUNK_BYTES];
+    match source.read(&mut chunk) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(Some(0)),
         // The master of a terminal reports the closing of its slave as an error.
         Ok(0) | Err(_) => Ok(None),
         Ok(count) => {
-            piece.truncate(count);
-            session.send(frame(piece)).map(|()| Some(count))
+            chunk.truncate(count);
+            session.send(frame(chunk)).map(|()| Some(count))
         }
     }
 }

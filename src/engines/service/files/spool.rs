@@ -47,7 +47,7 @@ pub(super) struct Spool {
     /// How many more bytes the server's quota allows. btrfs does not check it for a cloned file.
     headroom: u64,
     /// The buffer through which the contents of the files pass.
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
 }
 
 #[derive(Clone)]
@@ -85,7 +85,7 @@ impl Spool {
             name_bytes: 0,
             space_guard: space_guard_for(folder)?,
             headroom,
-            piece: vec![0; MAX_BODY],
+            chunk: vec![0; MAX_BODY],
         };
         if request.is_archive {
             spool.receive_archive(input)?;
@@ -203,13 +203,13 @@ impl Spool {
         take_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
         let mut file = File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {
-            let count = contents.read(&mut self.piece).map_err(input_problem)?;
-            let Some(piece @ [_, ..]) = self.piece.get(..count) else {
+            let count = contents.read(&mut self.chunk).map_err(input_problem)?;
+            let Some(chunk @ [_, ..]) = self.chunk.get(..count) else {
                 return Ok(Entry::File { number, bytes, mode });
             };
             take_space(&mut self.space_guard, count as u64)?;
             self.headroom = self.headroom.checked_sub(count as u64).ok_or_else(exceeds_quota)?;
-            file.write_all(piece).failed_to("store the upload")?;
+            file.write_all(chunk).failed_to("store the upload")?;
             bytes += count as u64;
         }
     }

@@ -22,7 +22,7 @@ const MAX_FILES: (usize, usize) = (5, 50);
 const MAX_DEPTH: usize = 64;
 /// The most characters of a path that are kept, from its end.
 const MAX_PATH_CHARACTERS: usize = 200;
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// It reads each server's volume, or else its newest snapshot.
 pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec<DamagedFile>, Problem> {
@@ -48,7 +48,7 @@ fn of_server(
     let paths = std::cell::RefCell::new(Vec::new());
     let search = |folder: &Path| {
         let top = File::open(folder).failed_to(format_args!("open {}", folder.display()))?;
-        let mut search = Search { piece: vec![0; PIECE_BYTES], found: Vec::new(), context };
+        let mut search = Search { chunk: vec![0; CHUNK_BYTES], found: Vec::new(), context };
         search.folder(&top.into(), "", 0).map(|()| *paths.borrow_mut() = search.found)
     };
     let volume = store.volume(vps)?;
@@ -72,7 +72,7 @@ fn of_server(
 }
 
 struct Search<'a> {
-    piece: Vec<u8>,
+    chunk: Vec<u8>,
     found: Vec<String>,
     context: &'a CallContext,
 }
@@ -112,7 +112,7 @@ impl Search<'_> {
                 Err(Errno::NXIO) => break,
                 found => found.unwrap_or(at),
             };
-            match rustix::io::pread(&file, self.piece.as_mut_slice(), at)? {
+            match rustix::io::pread(&file, self.chunk.as_mut_slice(), at)? {
                 0 => break,
                 count => at += count as u64,
             }

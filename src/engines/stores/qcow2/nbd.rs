@@ -17,7 +17,7 @@ use crate::stores::DISK;
 use crate::wire::ShortPath;
 
 const SOCKET: &str = "nbd.sock";
-const PIECE_BYTES: u64 = 2 << 20;
+const CHUNK_BYTES: u64 = 2 << 20;
 /// How long `qemu-nbd` may take to listen.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// The flags of a client of the fixed new style that wants no padding, and the option that chooses
@@ -39,13 +39,13 @@ pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result
     server.current_dir(folder).args(["--format=qcow2", &format!("--socket=/proc/self/cwd/{SOCKET}"), DISK]);
     program::read_from(&mut server, context, |_| {
         let mut socket = connect(&folder.join(SOCKET))?;
-        let (total, mut done, mut piece) = (extents::bytes(&disk.extents), 0, Vec::new());
+        let (total, mut done, mut chunk) = (extents::bytes(&disk.extents), 0, Vec::new());
         for (range, _) in &disk.extents {
-            for offset in range.clone().step_by(PIECE_BYTES as usize) {
-                piece.resize(PIECE_BYTES.min(range.end - offset) as usize, 0);
-                disk.read(offset, &mut piece)?;
-                send(&mut socket, WRITE, offset, &piece).and_then(|()| read_reply(&mut socket))?;
-                done += piece.len() as u64;
+            for offset in range.clone().step_by(CHUNK_BYTES as usize) {
+                chunk.resize(CHUNK_BYTES.min(range.end - offset) as usize, 0);
+                disk.read(offset, &mut chunk)?;
+                send(&mut socket, WRITE, offset, &chunk).and_then(|()| read_reply(&mut socket))?;
+                done += chunk.len() as u64;
                 context.check().map_err(io::Error::other)?;
                 context.report(done, Some(total));
             }

@@ -196,7 +196,7 @@ fn ten_megabytes_of_writes_to_a_gigabyte_cost_less_than_twenty() {
     let pair = Pair::new(1_024);
     pair.source.start(1);
     pair.copy(1);
-    (1..=10).for_each(|piece| pair.write(&format!("write -P {piece} {}M 1M", piece * 100)));
+    (1..=10).for_each(|chunk| pair.write(&format!("write -P {chunk} {}M 1M", chunk * 100)));
     assert!(pair.run_in_qemu("flush"));
     let hosts =
         [vec![pair.source.service_id(), pair.source.process(1, "qemu.pid")], vec![pair.target.service_id()]];

@@ -43,10 +43,10 @@ const ECHO: &[u8] = &[
 ];
 
 /// A disk of 16 MiB with these bytes at these places, and the signature of a boot sector.
-fn disk(host: &Host, pieces: &[(usize, &[u8])]) -> PathBuf {
+fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
     let mut bytes = vec![0; 16 << 20];
-    for (at, piece) in pieces.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
-        bytes[*at..][..piece.len()].copy_from_slice(piece);
+    for (at, chunk) in chunks.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
+        bytes[*at..][..chunk.len()].copy_from_slice(chunk);
     }
     let [raw, path] = ["raw", "disk"].map(|name| host.scratch.0.join(name));
     fs::write(&raw, bytes).unwrap();
@@ -199,16 +199,16 @@ fn a_disk_for_uefi_alone_is_refused() {
     let gpt: [(usize, &[u8]); 3] = [(450, b"\xee"), (512, b"EFI PART"), (1_024 + 14 * 128, &efi_type)];
     let (windows, active) = ((0x163, &b"Invalid partition table"[..]), (462, &b"\x80"[..]));
     let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
-    for pieces in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
+    for chunks in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
         host.refuses(
-            make(fence(1), image(&disk(&host, &pieces)), None),
+            make(fence(1), image(&disk(&host, &chunks)), None),
             ProblemCode::Invalid,
             "only with UEFI",
         );
     }
     let bootable = [with_gpt(&[(0, WRITER)]), with_gpt(&[windows, active]), gpt[..2].to_vec(), Vec::new()];
-    for (number, pieces) in (1..).zip(bootable) {
-        host.ok(make(fence(number), image(&disk(&host, &pieces)), None));
+    for (number, chunks) in (1..).zip(bootable) {
+        host.ok(make(fence(number), image(&disk(&host, &chunks)), None));
     }
     // A kernel needs no boot loader.
     fs::rename(disk(&host, &gpt), host.scratch.0.join("disk.qcow2")).unwrap();

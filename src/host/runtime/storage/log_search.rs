@@ -24,7 +24,7 @@ use crate::runtime::handle::HostHandle;
 /// Entries read at once: as many as a chapter has.
 const PART: u64 = 16_384;
 /// Entries decoded at once: about a page, so that a page costs what it shows.
-const PIECE: u64 = 256;
+const CHUNK: u64 = 256;
 /// Entries read for one answer at most, which takes some tenths of a second.
 const MOST_READ: u64 = 8 * PART;
 /// Entries folded by a back-test at most, which takes one or two seconds.
@@ -191,8 +191,8 @@ fn matching<'a, D: Disk>(
     // Attacks and routine are most of the log, and have files of their own.
     let is_lasting = query.filter.wants_only_lasting();
     let spans = if is_lasting { Span::all(log, from, upto) } else { Vec::new() };
-    let pieces = spans.into_iter().flat_map(move |span| pieces_of(span, from, upto));
-    let lasting = pieces.flat_map(|span| match log.lasting(&span) {
+    let chunks = spans.into_iter().flat_map(move |span| chunks_of(span, from, upto));
+    let lasting = chunks.flat_map(|span| match log.lasting(&span) {
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
@@ -205,11 +205,11 @@ fn matching<'a, D: Disk>(
 }
 
 /// The entries of a span from `from` to `upto`, in pieces that are decoded one at a time.
-fn pieces_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
+fn chunks_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
     let last = span.last.min(upto);
-    (span.first.max(from).get()..=last.get()).step_by(PIECE as usize).map(move |first| Span {
+    (span.first.max(from).get()..=last.get()).step_by(CHUNK as usize).map(move |first| Span {
         first: LogIndex::new(first),
-        last: LogIndex::new(first.saturating_add(PIECE - 1)).min(last),
+        last: LogIndex::new(first.saturating_add(CHUNK - 1)).min(last),
         seal: span.seal,
     })
 }
