@@ -125,8 +125,8 @@ fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteEr
     let wrong = || RewriteError::Path { key, path: path.to_owned() };
     let before = Path::new(path);
     let stem = before.file_stem().and_then(|stem| stem.to_str()).ok_or_else(wrong)?;
-    let ending = before.extension().and_then(|ending| ending.to_str());
-    let name = ending.map_or_else(|| format!("{stem}-{mark}"), |ending| format!("{stem}-{mark}.{ending}"));
+    let extension = before.extension().and_then(|extension| extension.to_str());
+    let name = extension.map_or_else(|| format!("{stem}-{mark}"), |extension| format!("{stem}-{mark}.{extension}"));
     before.with_file_name(name).to_str().map(str::to_owned).ok_or_else(wrong)
 }
 

@@ -156,7 +156,7 @@ pub(crate) trait Guest: Send + Sync {
     fn resume(&self) -> Result<(), Problem>;
 
     /// Shows the switches where the server's MAC addresses are. It sends no ARP.
-    fn show_location(&self) -> Result<(), Problem>;
+    fn announce_macs(&self) -> Result<(), Problem>;
 
     /// Announces the server's addresses once by gratuitous ARP. The caller has waited for the
     /// budget for the first frame.

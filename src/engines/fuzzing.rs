@@ -5,7 +5,7 @@ use std::path::Component;
 
 use crate::context::CallContext;
 use crate::images::archive;
-use crate::qemu::agent::{self, Ending};
+use crate::qemu::agent::{self, CommandExit};
 use crate::qemu::ova;
 
 /// Reads bytes as the answers of a guest agent.
@@ -18,9 +18,9 @@ pub fn agent(bytes: &[u8]) {
     while let Ok(answer) = agent::read_answer(&mut stream) {
         match answer {
             Ok(response) => {
-                let ending = Ending::read(&response).ok().flatten().unwrap_or_default();
+                let exit = CommandExit::read(&response).ok().flatten().unwrap_or_default();
                 let part = agent::decoded(&response, "buf-b64").unwrap_or_default();
-                assert!(ending.output.len() + ending.errors.len() + part.len() <= bytes.len());
+                assert!(exit.output.len() + exit.errors.len() + part.len() <= bytes.len());
             }
             Err(why) => assert!(!agent::refusal(&why).detail.contains(char::is_control)),
         }

@@ -11,7 +11,7 @@ mod compression;
 pub(crate) mod export;
 mod findings;
 mod folder;
-mod forms;
+mod formats;
 mod layer;
 mod layout;
 pub(crate) mod passes;
@@ -84,7 +84,7 @@ impl<'a> Base<'a> {
         let launch = match self.origin {
             Origin::Template(archive) => archive.unpack(&Root::create(&rootfs)?, context)?,
             Origin::Image(source) => {
-                let launch = forms::unpack(&source, draft, context)?;
+                let launch = formats::unpack(&source, draft, context)?;
                 if source.fingerprint(context)? != self.fingerprint {
                     return Err(invalid(
                         "the image has changed while it was read; try again when it is complete",
@@ -139,8 +139,8 @@ pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) ->
     close_volume(draft)?;
     let (launch, root) = (Launch::read(volume)?, Root::create(&draft.join(ROOTFS))?);
     let top = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
-    forms::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
-    finish_volume(draft, &root, &forms::launch_as_image(launch, &root)?)
+    formats::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
+    finish_volume(draft, &root, &formats::launch_as_image(launch, &root)?)
 }
 
 /// The bytes of all files of the container in this volume.

@@ -289,8 +289,8 @@ impl Guest for Container {
         Ok(())
     }
 
-    fn show_location(&self) -> Result<(), Problem> {
-        self.in_network(|| announcements::show_location(&network::cards(&self.card_names())?))
+    fn announce_macs(&self) -> Result<(), Problem> {
+        self.in_network(|| announcements::announce_macs(&network::cards(&self.card_names())?))
     }
 
     fn announce(&self) -> Result<(), Problem> {
@@ -301,7 +301,7 @@ impl Guest for Container {
         self.watch_for_reboot()?;
         self.in_network(|| {
             let primary = network::cards(&self.card_names())?.into_iter().next();
-            announcements::show_location(&[(
+            announcements::announce_macs(&[(
                 primary.ok_or_else(|| failed("the server has no interface"))?.0,
                 mac,
             )])

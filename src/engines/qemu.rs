@@ -448,7 +448,7 @@ impl Guest for Machine {
     }
 
     /// QEMU sends its RARP only together with the guest's ARP, so both wait for the budget.
-    fn show_location(&self) -> Result<(), Problem> {
+    fn announce_macs(&self) -> Result<(), Problem> {
         Ok(())
     }
 

@@ -105,7 +105,7 @@ use crate::problem::IoContext;
 use crate::qemu::{self, Qemu};
 use crate::records::held;
 use crate::stores::Pools;
-use crate::supervisor::Pulse;
+use crate::supervisor::WatchdogFeeder;
 use crate::user::User;
 
 /// The most open connections. A host needs a few, and one long-lived connection for each job.
@@ -148,7 +148,7 @@ pub(crate) struct Service {
     pool_checks: PoolChecks,
     readings: gauges::Readings,
     audio: audio::Audio,
-    troubles: undoing::Troubles,
+    pending_undos: undoing::PendingUndos,
     test_calls: test_call::RunningCalls,
     checks: RunningChecks,
     private_links: PrivateLinks,
@@ -197,7 +197,7 @@ fn allow_open_files() {
 pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Problem> {
     allow_open_files();
     crate::lxc::user_limits::lift();
-    let pulse = Pulse::start().failed_to("start a thread")?;
+    let watchdog_feeder = WatchdogFeeder::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;
     let _lock = folder::take_over(&directory)?;
     let (server_dirs, leases) = (ServerDirs::new(&directory), Arc::new(Leases::open(&directory)?));
@@ -227,7 +227,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         pool_checks: PoolChecks::default(),
         readings: gauges::Readings::default(),
         audio: audio::Audio::default(),
-        troubles: undoing::Troubles::default(),
+        pending_undos: undoing::PendingUndos::default(),
         test_calls: test_call::RunningCalls::default(),
         checks: RunningChecks::default(),
         private_links: PrivateLinks::default(),
@@ -251,7 +251,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     start_threads(&service)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
     while lifetime == Lifetime::Endless || !service.is_idle() {
-        pulse.beat();
+        watchdog_feeder.beat();
         service.accept(&listener);
     }
     tracing::info!("the engine service is idle, and ends");

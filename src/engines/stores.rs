@@ -271,7 +271,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Why a snapshot had to read all data of its volume, and not only the changes.
-    fn remark(&self, _vps: VpsId, _point: RecoveryPointId) -> Option<String> {
+    fn full_read_reason(&self, _vps: VpsId, _point: RecoveryPointId) -> Option<String> {
         None
     }
 

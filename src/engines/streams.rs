@@ -8,7 +8,7 @@ mod base;
 mod frame;
 mod local;
 mod meter;
-mod noise;
+mod link_test;
 mod rate;
 mod receiver;
 mod fallback;
@@ -23,7 +23,7 @@ use std::time::Duration;
 use engine_protocol::{Progress, TransferRequest};
 use log_format::event::{Problem, ProblemCode, Transfer};
 
-pub use self::noise::measure;
+pub use self::link_test::measure;
 pub use self::receiver::{Admission, Arrival, receive, receive_admitted};
 pub use self::sender::{send, ship};
 pub(crate) use self::service::{TransferOptions, serve};

@@ -13,44 +13,44 @@ use std::time::Duration;
 /// What systemd tells a unit's main process. No child may inherit these.
 pub const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"];
 /// How many signs of life are sent within the unit's `WatchdogSec`.
-const SIGNS_PER_LIMIT: u32 = 4;
+const PINGS_PER_LIMIT: u32 = 4;
 
 /// The process starts or stops, which may take long.
-const EXCUSED: u8 = 0;
+const DISARMED: u8 = 0;
 /// The main loop has turned since the last sign of life.
-const TURNED: u8 = 1;
-const STILL: u8 = 2;
+const PROGRESSED: u8 = 1;
+const STALLED: u8 = 2;
 
 /// Feeds systemd's watchdog while the main loop turns, and before its first turn. A thread does
 /// that, so that a supervisor which is slow to read never holds up the loop.
 #[derive(Debug, Default)]
-pub struct Pulse(Arc<AtomicU8>);
+pub struct WatchdogFeeder(Arc<AtomicU8>);
 
-impl Pulse {
+impl WatchdogFeeder {
     /// Starts the thread, if systemd watches this process. It ends when the pulse is dropped.
     pub fn start() -> io::Result<Self> {
-        let pulse = Self::default();
+        let watchdog_feeder = Self::default();
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
         if let Some(pause) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
-            let state = Arc::downgrade(&pulse.0);
+            let state = Arc::downgrade(&watchdog_feeder.0);
             thread::Builder::new().name("pulse".to_owned()).spawn(move || feed(&state, pause))?;
         }
-        Ok(pulse)
+        Ok(watchdog_feeder)
     }
 
     /// The main loop has turned. From now on it has to keep doing so.
     pub fn beat(&self) {
-        self.0.store(TURNED, Ordering::Relaxed);
+        self.0.store(PROGRESSED, Ordering::Relaxed);
     }
 
     /// The main loop has ended in order. The unit's `TimeoutStopSec` limits what follows.
-    pub fn excuse(&self) {
-        self.0.store(EXCUSED, Ordering::Relaxed);
+    pub fn disarm(&self) {
+        self.0.store(DISARMED, Ordering::Relaxed);
     }
 }
 
 fn feed(state: &Weak<AtomicU8>, pause: Duration) {
-    while let Some(is_alive) = state.upgrade().map(|state| take_sign(&state)) {
+    while let Some(is_alive) = state.upgrade().map(|state| take_progress(&state)) {
         if is_alive {
             notify("WATCHDOG=1");
         }
@@ -58,14 +58,14 @@ fn feed(state: &Weak<AtomicU8>, pause: Duration) {
     }
 }
 
-fn take_sign(state: &AtomicU8) -> bool {
-    state.compare_exchange(TURNED, STILL, Ordering::Relaxed, Ordering::Relaxed) != Err(STILL)
+fn take_progress(state: &AtomicU8) -> bool {
+    state.compare_exchange(PROGRESSED, STALLED, Ordering::Relaxed, Ordering::Relaxed) != Err(STALLED)
 }
 
 /// The time between two signs of life; `None` if this process is not the watched one.
 fn pause(limit: Option<&str>, watched: Option<&str>, own: u32) -> Option<Duration> {
     let limit = limit?.parse().ok().filter(|micros| 0 < *micros).map(Duration::from_micros)?;
-    watched.is_none_or(|watched| watched.parse() == Ok(own)).then(|| limit / SIGNS_PER_LIMIT)
+    watched.is_none_or(|watched| watched.parse() == Ok(own)).then(|| limit / PINGS_PER_LIMIT)
 }
 
 /// Sends lines of `NAME=VALUE` to systemd.
@@ -89,14 +89,14 @@ mod tests {
 
     #[test]
     fn each_sign_of_life_needs_a_turn_except_in_a_start_and_a_stop() {
-        let pulse = Pulse::default();
-        let signs = || [(); 2].map(|()| take_sign(&pulse.0));
+        let watchdog_feeder = WatchdogFeeder::default();
+        let signs = || [(); 2].map(|()| take_progress(&watchdog_feeder.0));
         assert_eq!(signs(), [true, true]);
         for _ in 0..2 {
-            pulse.beat();
+            watchdog_feeder.beat();
             assert_eq!(signs(), [true, false]);
         }
-        pulse.excuse();
+        watchdog_feeder.disarm();
         assert_eq!(signs(), [true, true]);
     }
 

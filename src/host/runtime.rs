@@ -62,7 +62,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use config::{Config, ConsoleSecurity, LOCAL_TOKEN};
 use consensus::core::Role;
-use engines::supervisor::Pulse;
+use engines::supervisor::WatchdogFeeder;
 use log_format::ids::HostId;
 use node::{HostOverview, Input};
 use tokio::runtime::Runtime;
@@ -112,7 +112,7 @@ pub fn run(
     // Caught before the start, which may take long: it would end the process.
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(config);
-    let pulse = Pulse::start().context("start the thread that feeds the watchdog")?;
+    let watchdog_feeder = WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
     supervisor::status("reading the log");
     let company = company.map(|company| tokio.spawn(company));
     let mut host = Host::start(config, &tokio, &workers, urgent, files)?;
@@ -125,11 +125,11 @@ pub fn run(
     announce(&console, &host.server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, &pulse, |host| {
+    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
         reopen_log();
         reloader.reload(host);
     }));
-    pulse.excuse();
+    watchdog_feeder.disarm();
     let stopped = host.stop(tokio);
     workers.end();
     stopped.and(ended)
@@ -182,10 +182,10 @@ impl Host {
         &mut self,
         mut hangups: Hangups,
         workers: &Workers,
-        pulse: &Pulse,
+        watchdog_feeder: &WatchdogFeeder,
         reload: impl Fn(&Self),
     ) -> anyhow::Result<()> {
-        pulse.beat();
+        watchdog_feeder.beat();
         let mut check = tokio::time::interval(CHECK_INTERVAL);
         let mut free = tokio::time::interval(FREE_INTERVAL);
         free.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -205,7 +205,7 @@ impl Host {
                         bail!("the launcher of workers has ended");
                     }
                     if self.handle.state.has_iterated.swap(false, Ordering::Relaxed) {
-                        pulse.beat();
+                        watchdog_feeder.beat();
                     }
                 }
             }

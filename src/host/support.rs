@@ -111,7 +111,7 @@ pub(crate) fn waiting(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
         entries => entries.with_context(|| format!("list {}", folder.display()))?,
     };
     let files = entries.flatten().map(|entry| entry.path());
-    let notes = files.filter(|file| file.extension().is_some_and(|ending| ending == "json"));
+    let notes = files.filter(|file| file.extension().is_some_and(|extension| extension == "json"));
     let mut notes: Vec<PathBuf> = notes.take(2 * MAX_WAITING).collect();
     notes.sort_unstable();
     Ok(notes)

@@ -72,9 +72,9 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     let key_file = files.read_text(KEY);
     let Some(key) = first_block(&key_file, "PRIVATE KEY") else { return Ok(()) };
     let chain = files.read_text(CERTIFICATE);
-    let stand_in = stand_in();
-    let mut replacements = vec![(key, first_block(&stand_in, "PRIVATE KEY").unwrap_or_default())];
-    replacements.extend(first_block(&chain, "CERTIFICATE").zip(first_block(&stand_in, "CERTIFICATE")));
+    let placeholder_key = placeholder_key();
+    let mut replacements = vec![(key, first_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default())];
+    replacements.extend(first_block(&chain, "CERTIFICATE").zip(first_block(&placeholder_key, "CERTIFICATE")));
 
     let may_be_copy = |name: &str| NAME_PARTS.iter().any(|part| name.contains(part));
     let mut paths = vec![KEY.to_owned(), CERTIFICATE.to_owned()];
@@ -92,7 +92,7 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
 
 /// A new key and its self-signed certificate. It is empty if the host cannot make one, and the key
 /// is then only cut out.
-fn stand_in() -> String {
+fn placeholder_key() -> String {
     let mut command = program::command("openssl");
     // Many desk phones accept only RSA.
     command.args(["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "3650", "-keyout", "-"]);

@@ -17,7 +17,7 @@ use super::acl_names::AclNames;
 use super::attributes::{ACCESS_ACL, AdaptedAcl};
 use super::findings::Findings;
 use super::space_guard::SpaceGuard;
-use super::tar::{Ending, Entry, Extent, Kind, Reader, bad_data};
+use super::tar::{EndProof, Entry, Extent, Kind, Reader, bad_data};
 use super::{attributes, image_problem};
 use crate::context::CallContext;
 use crate::engine::IDS;
@@ -136,7 +136,7 @@ impl<'a> Unpacker<'a> {
     ) -> Result<Self, Problem> {
         let mut unpacker = Self::new(role, root, space_guard, context);
         let mut archive =
-            Reader::new(source, if role == Role::Layer { Ending::Verified } else { Ending::Marked });
+            Reader::new(source, if role == Role::Layer { EndProof::Verified } else { EndProof::Marked });
         let outcome = unpacker.add_all(&mut archive);
         if outcome.is_err() {
             unpacker.with_refusals(outcome)?;

@@ -19,7 +19,7 @@ use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 use super::compression::with_decompressed;
 use super::layer::{MAX_DEPTH, Role, Unpacker, is_folder, safe_relative_path};
 use super::tar::bad_data;
-use super::{SpaceGuard, attributes, close_volume, finish_volume, folder, forms, image_problem};
+use super::{SpaceGuard, attributes, close_volume, finish_volume, folder, formats, image_problem};
 use crate::context::CallContext;
 use crate::engine::FIRST_ID;
 use crate::problem::{IoContext, invalid, quoted};
@@ -73,9 +73,9 @@ impl<R: Read + Send> Incoming<R> {
             Unpacker::run(plain, Role::Machine, &files, &mut space_guard, context)
         })?;
         if !self.has_changes {
-            let top = forms::root_of_machine(&staged.stage).and_then(|inner| {
+            let top = formats::root_of_machine(&staged.stage).and_then(|inner| {
                 let top = staged.stage.join(inner);
-                forms::refuse_old_systemd(&Root::open(&top.join("."))?).map(|()| top)
+                formats::refuse_old_systemd(&Root::open(&top.join("."))?).map(|()| top)
             });
             staged.top = unpacker.with_refusals(top)?;
         }
@@ -116,7 +116,7 @@ impl Staged {
         }
         .failed_to("put the files into the server")?;
         let root = Root::open(&rootfs)?;
-        finish_volume(volume, &root, &forms::prepare_system(&root)?)?;
+        finish_volume(volume, &root, &formats::prepare_system(&root)?)?;
         guest::list_adapted_files(volume, adapted)?;
         guest::adapt_machine(volume)
     }

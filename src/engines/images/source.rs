@@ -8,7 +8,7 @@ use std::path::Path;
 use log_format::event::Problem;
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
 
-use super::{folder, forms, registry};
+use super::{folder, formats, registry};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
@@ -74,7 +74,7 @@ impl<'a> Source<'a> {
             }
             ImageLocation::Folder(top, _) => {
                 self.reader
-                    .run(|| forms::hash_folder(top, &mut hasher, context))
+                    .run(|| formats::hash_folder(top, &mut hasher, context))
                     .failed_to("examine the image")??;
             }
             ImageLocation::Registry(reference) => {

@@ -13,7 +13,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(super) use self::reader::{Ending, Reader};
+pub(super) use self::reader::{EndProof, Reader};
 pub(super) use self::writer::Writer;
 use super::attributes::{ACCESS_ACL, DEFAULT_ACL};
 use crate::volume::root::Access;

@@ -60,11 +60,11 @@ pub(crate) struct Attached {
 }
 
 /// How a command has ended.
-pub(crate) struct Ending {
+pub(crate) struct CommandExit {
     /// The exit code as a shell reports it: 128 plus the number of a fatal signal.
     pub(crate) code: u8,
     /// Why the program could not be started, if it could not.
-    pub(crate) complaint: Option<String>,
+    pub(crate) error_message: Option<String>,
 }
 
 impl RunningContainer {
@@ -186,7 +186,7 @@ impl Attached {
     }
 
     /// Waits for the command's end. Processes that the command has left behind run on.
-    pub(crate) fn finish(mut self) -> Result<Ending, Problem> {
+    pub(crate) fn finish(mut self) -> Result<CommandExit, Problem> {
         let status = self.lxc_attach.wait().failed_to("wait for lxc-attach")?;
         self.is_reaped = true;
         let code = status.code().or(status.signal().map(|signal| 128 + signal));
@@ -198,19 +198,19 @@ impl Attached {
             messages.clone().find_map(|message| message.split_once(" - Failed to exec"))
         {
             let program = quoted(&self.program);
-            let complaint = if code == 127 {
+            let error_message = if code == 127 {
                 format!("the server has no program {program}")
             } else {
                 format!("the server cannot run {program}: {reason}")
             };
-            return Ok(Ending { code: if code == 127 { code } else { 126 }, complaint: Some(complaint) });
+            return Ok(CommandExit { code: if code == 127 { code } else { 126 }, error_message: Some(error_message) });
         }
         match messages.next() {
             // `lxc-attach` ends with one of these codes after a failure of its own.
             Some(cause) if matches!(code, 1 | 255) => {
                 Err(failed(format!("LXC cannot enter the container: {cause}")))
             }
-            Some(_) | None => Ok(Ending { code, complaint: None }),
+            Some(_) | None => Ok(CommandExit { code, error_message: None }),
         }
     }
 

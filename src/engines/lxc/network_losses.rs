@@ -74,13 +74,13 @@ impl Losses {
 
 /// Follows the losses of one run of a container.
 #[derive(Default)]
-pub(crate) struct Mender {
+pub(crate) struct NetworkRepairer {
     losses: Losses,
     /// The looks in a row that have found them.
     polls: u32,
 }
 
-impl Mender {
+impl NetworkRepairer {
     pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
     /// Takes what a look has found. Returns whether to put that back now.
@@ -188,9 +188,9 @@ mod tests {
     #[test]
     fn a_loss_is_mended_at_its_second_poll_and_then_once_a_minute() {
         let attempts = |is_lost: fn(u32) -> bool| {
-            let mut mender = Mender::default();
+            let mut repairer = NetworkRepairer::default();
             let found = |poll| losses(if is_lost(poll) { SUBNET } else { THROUGH_VPN }, "");
-            Vec::from_iter((1..50).filter(|poll| mender.is_due(found(*poll))))
+            Vec::from_iter((1..50).filter(|poll| repairer.is_due(found(*poll))))
         };
         assert_eq!(attempts(|_| true), [2, 22, 42]);
         assert!(attempts(|poll| poll % 2 == 0).is_empty());

@@ -30,7 +30,7 @@ const BUFFER_BYTES: i32 = 4 << 10;
 
 /// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the
 /// kernel also advertises each IPv6 address, even if the MAC address is unchanged.
-pub(crate) fn show_location(cards: &[(String, Mac)]) -> Result<(), Problem> {
+pub(crate) fn announce_macs(cards: &[(String, Mac)]) -> Result<(), Problem> {
     let mut senders = Vec::new();
     for (name, mac) in cards {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")

@@ -35,7 +35,7 @@ const MAX_TAKEN_PORTS: usize = 256;
 pub(crate) struct Kernel {
     table: String,
     /// The last state for which all has succeeded, and when.
-    applied: Option<(Seen, Instant)>,
+    applied: Option<(KernelInputs, Instant)>,
     script: String,
     /// What `nft` listed just after that script.
     listing: String,
@@ -47,7 +47,7 @@ pub(crate) struct Kernel {
 
 /// All on which the kernel's state depends.
 #[derive(PartialEq, Eq)]
-struct Seen {
+struct KernelInputs {
     routing: Routing,
     links: Vec<Link>,
     taken_ports: Vec<(Protocol, u16)>,
@@ -86,7 +86,7 @@ impl Kernel {
         let underlay = Underlay::of(routing, &present)?;
         let (key_slots, encryption) = self.encryptor.plan(routing.encryption.as_ref(), &underlay, &present);
         let seen =
-            Seen { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), key_slots };
+            KernelInputs { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), key_slots };
         let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
         let is_flushed = !has_tables && !self.listing.is_empty();
         let last = self.applied.take().filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);

@@ -162,7 +162,7 @@ pub(crate) fn read_answer(stream: &mut impl BufRead) -> io::Result<Result<Value,
 
 /// How a command has ended in the machine.
 #[derive(Default)]
-pub(crate) struct Ending {
+pub(crate) struct CommandExit {
     pub(crate) code: u8,
     pub(crate) output: Vec<u8>,
     pub(crate) errors: Vec<u8>,
@@ -170,7 +170,7 @@ pub(crate) struct Ending {
     pub(crate) is_cut: bool,
 }
 
-impl Ending {
+impl CommandExit {
     /// Reads the answer to `guest-exec-status`; `None`: the command still runs.
     pub(crate) fn read(response: &Value) -> Result<Option<Self>, Problem> {
         let is_set = |name| response.get(name) == Some(&json!(true));

@@ -26,9 +26,9 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
         jobs::node(qmp, DISK_NODE)?.and_then(|node| node.get("dirty-bitmaps").cloned()).unwrap_or_default();
     let written_since = |guid: &Guid| {
         let own = items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
-        let is_sound =
+        let is_valid =
             own.get("recording") == Some(&json!(true)) && own.get("inconsistent") != Some(&json!(true));
-        Some((*guid, own.get("count")?.as_u64()?)).filter(|_| is_sound)
+        Some((*guid, own.get("count")?.as_u64()?)).filter(|_| is_valid)
     };
     let kept = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
     for name in items(&all).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
@@ -46,16 +46,16 @@ pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
 }
 
 /// Removes the bitmaps that a killed QEMU has left in a disk, with which it could not grow.
-pub(super) fn remove_spoilt(disk: &Path) -> Result<(), Problem> {
+pub(super) fn remove_invalid(disk: &Path) -> Result<(), Problem> {
     let run = |words: &[&str], name: Option<&str>| {
         let mut command = program::command("qemu-img");
         program::run(command.args(words).args(["-f", "qcow2"]).arg(disk).args(name), &CallContext::default())
     };
     let response: Value =
         serde_json::from_str(&run(&["info", "--output=json"], None)?).failed_to("read what qemu-img says")?;
-    let is_spoilt =
+    let is_invalid =
         |bitmap: &&Value| bitmap.get("flags").into_iter().flat_map(items).any(|flag| flag == "in-use");
-    let spoilt = response.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_spoilt);
-    let mut names = spoilt.filter_map(|bitmap| bitmap.get("name")?.as_str());
+    let invalid = response.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_invalid);
+    let mut names = invalid.filter_map(|bitmap| bitmap.get("name")?.as_str());
     names.try_for_each(|name| run(&["bitmap", "--remove"], Some(name)).map(drop))
 }

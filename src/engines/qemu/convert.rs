@@ -31,7 +31,7 @@ const FORMATS: &str = "give a disk as qcow2, raw, VMDK, VHDX or OVA";
 const ADVICE: &str = "make one file of it with `qemu-img convert -O qcow2 OLD NEW`";
 
 #[derive(Debug, Clone, Copy)]
-enum Form {
+enum DiskFormat {
     /// A disk, with the name that `qemu-img` has for its format.
     Disk(&'static str),
     Ova,
@@ -39,54 +39,54 @@ enum Form {
     Refused(&'static str, &'static str),
 }
 
-const DESCRIPTOR: Form =
-    Form::Refused("is only the descriptor of an OVF", "give the disk that lies beside it, or the whole OVA");
+const DESCRIPTOR: DiskFormat =
+    DiskFormat::Refused("is only the descriptor of an OVF", "give the disk that lies beside it, or the whole OVA");
 
 /// Bytes at an offset, and what they mean. The first that fit decide.
-const SIGNATURES: [(u64, &[u8], Form); 19] = [
-    (0, b"QFI\xfb", Form::Disk("qcow2")),
-    (0, b"KDMV", Form::Disk("vmdk")),
-    (0, b"vhdxfile", Form::Disk("vhdx")),
-    (257, b"ustar", Form::Ova),
-    (0, b"# Disk DescriptorFile", Form::Refused("only names other files", ADVICE)),
-    (0, b"COWD", Form::Refused("is a VMDK of an old kind", ADVICE)),
+const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
+    (0, b"QFI\xfb", DiskFormat::Disk("qcow2")),
+    (0, b"KDMV", DiskFormat::Disk("vmdk")),
+    (0, b"vhdxfile", DiskFormat::Disk("vhdx")),
+    (257, b"ustar", DiskFormat::Ova),
+    (0, b"# Disk DescriptorFile", DiskFormat::Refused("only names other files", ADVICE)),
+    (0, b"COWD", DiskFormat::Refused("is a VMDK of an old kind", ADVICE)),
     (
         0,
         b"VMA\0",
-        Form::Refused(
+        DiskFormat::Refused(
             "is a backup of Proxmox",
             "run `vma extract FILE FOLDER` there, and give the raw disk from that folder",
         ),
     ),
     (0, b"<?xml", DESCRIPTOR),
     (3, b"<?xml", DESCRIPTOR),
-    (0, b"conectix", Form::Refused("is a VHD", ADVICE)),
-    (0, b"QED\0", Form::Refused("is in the format QED", ADVICE)),
-    (64, b"\x7f\x10\xda\xbe", Form::Refused("is a VDI", ADVICE)),
-    (0, b"\x1f\x8b", Form::Refused("is packed with gzip", "unpack it first")),
-    (0, b"\xfd7zXZ", Form::Refused("is packed with xz", "unpack it first")),
-    (0, b"\x28\xb5\x2f\xfd", Form::Refused("is packed with zstd", "unpack it first")),
-    (0, b"PK\x03\x04", Form::Refused("is packed with zip", "unpack it first")),
-    (0x8001, b"CD001", Form::Refused("is an ISO", "let its name end in .iso, and give it with --iso")),
-    (510, b"\x55\xaa", Form::Disk("raw")),
+    (0, b"conectix", DiskFormat::Refused("is a VHD", ADVICE)),
+    (0, b"QED\0", DiskFormat::Refused("is in the format QED", ADVICE)),
+    (64, b"\x7f\x10\xda\xbe", DiskFormat::Refused("is a VDI", ADVICE)),
+    (0, b"\x1f\x8b", DiskFormat::Refused("is packed with gzip", "unpack it first")),
+    (0, b"\xfd7zXZ", DiskFormat::Refused("is packed with xz", "unpack it first")),
+    (0, b"\x28\xb5\x2f\xfd", DiskFormat::Refused("is packed with zstd", "unpack it first")),
+    (0, b"PK\x03\x04", DiskFormat::Refused("is packed with zip", "unpack it first")),
+    (0x8001, b"CD001", DiskFormat::Refused("is an ISO", "let its name end in .iso, and give it with --iso")),
+    (510, b"\x55\xaa", DiskFormat::Disk("raw")),
     // A file system of ext4 without partitions, for a machine that has its kernel beside it.
-    (0x438, b"\x53\xef", Form::Disk("raw")),
+    (0x438, b"\x53\xef", DiskFormat::Disk("raw")),
 ];
 
-fn form_of(file: &File) -> Form {
+fn form_of(file: &File) -> DiskFormat {
     let fits = |offset: u64, signature: &[u8]| {
         let mut found = vec![0; signature.len()];
         file.read_exact_at(&mut found, offset).is_ok() && found == signature
     };
     let known = SIGNATURES.iter().find(|(offset, signature, _)| fits(*offset, signature));
-    known.map_or(Form::Refused("has no known format and no partitions", FORMATS), |(.., form)| *form)
+    known.map_or(DiskFormat::Refused("has no known format and no partitions", FORMATS), |(.., form)| *form)
 }
 
 /// Makes the disk of a draft from a user's file.
 pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let (what, folder) = ("copy the machine's disk", draft.join(FOLDER));
     let form = form_of(given);
-    if !matches!(form, Form::Ova) {
+    if !matches!(form, DiskFormat::Ova) {
         format_of(form)?;
     }
     let allocated =
@@ -95,7 +95,7 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     fs::create_dir(&folder).failed_to(what)?;
     let copy = File::create_new(folder.join(SOURCE)).failed_to(what)?;
     match form {
-        Form::Ova => {
+        DiskFormat::Ova => {
             let (pool, mut written) = (Capacity::of(draft)?, 0);
             let write = |chunk: &[u8]| {
                 written += chunk.len() as u64;
@@ -104,7 +104,7 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
             };
             ova::unpack(given, write, context)?
         }
-        Form::Disk(_) | Form::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
+        DiskFormat::Disk(_) | DiskFormat::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
     }
     // The user's file may have changed meanwhile, so only the copy counts.
     let format = format_of(form_of(&copy))?;
@@ -164,11 +164,11 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     fs::rename(folder.join(DISK), draft.join(DISK)).and_then(|()| records::remove(&folder)).failed_to(what)
 }
 
-fn format_of(form: Form) -> Result<&'static str, Problem> {
+fn format_of(form: DiskFormat) -> Result<&'static str, Problem> {
     match form {
-        Form::Disk(format) => Ok(format),
-        Form::Ova => Err(invalid(format!("the OVA holds another archive; {FORMATS}"))),
-        Form::Refused(what, advice) => Err(invalid(format!("the disk {what}; {advice}"))),
+        DiskFormat::Disk(format) => Ok(format),
+        DiskFormat::Ova => Err(invalid(format!("the OVA holds another archive; {FORMATS}"))),
+        DiskFormat::Refused(what, advice) => Err(invalid(format!("the disk {what}; {advice}"))),
     }
 }
 

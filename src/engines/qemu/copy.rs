@@ -129,7 +129,7 @@ fn actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
 fn wait_for_job(connect: &impl Fn() -> Result<Qmp, Problem>, context: &CallContext) -> Result<(), Problem> {
     loop {
         context.check()?;
-        let job = Job::sound(&mut connect()?, JOB)?;
+        let job = Job::require_healthy(&mut connect()?, JOB)?;
         let (done, total) = job.progress();
         context.report(done, Some(total));
         if job.is("concluded") {

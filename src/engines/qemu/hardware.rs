@@ -66,7 +66,7 @@ impl Build {
     pub(super) fn for_arrival(hardware: &Hardware, accelerator: Accelerator) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
         if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
-            hidden_features = offer(accelerator, &CallContext::default())?.processor.features;
+            hidden_features = capabilities(accelerator, &CallContext::default())?.processor.features;
             hidden_features.retain(|feature| !hardware.features.contains(feature));
         }
         Ok(Self {
@@ -103,7 +103,7 @@ fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
     if let Some(known) = held(&KNOWN).get(&accelerator) {
         return Ok(Arc::clone(known));
     }
-    let found = Arc::new(offer(accelerator, &CallContext::default())?.processor);
+    let found = Arc::new(capabilities(accelerator, &CallContext::default())?.processor);
     held(&KNOWN).insert(accelerator, Arc::clone(&found));
     Ok(found)
 }
@@ -196,7 +196,7 @@ fn version_of(answer: &Value) -> (u64, u64) {
 }
 
 /// The most that this host's QEMU can give a machine.
-struct Offer {
+struct Capabilities {
     version: (u64, u64),
     machine_types: Vec<String>,
     is_emulated: bool,
@@ -206,11 +206,11 @@ struct Offer {
 
 /// Refuses a machine that could not go on here.
 pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
-    incompatibility(hardware, &offer(Accelerator::of(&hardware.definition)?, context)?)
+    incompatibility(hardware, &capabilities(Accelerator::of(&hardware.definition)?, context)?)
         .map_or(Ok(()), |why| Err(invalid(why)))
 }
 
-fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Problem> {
+fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capabilities, Problem> {
     let is_emulated = accelerator.is_emulated();
     let (input, mut commands) = std::io::pipe().failed_to("make a pipe")?;
     for (name, arguments) in [
@@ -232,7 +232,7 @@ fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Probl
         own.and_then(|own| own.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
     };
     let name = |kind: &Value| Some(kind.get("name")?.as_str()?.to_owned());
-    Ok(Offer {
+    Ok(Capabilities {
         version: version_of(answer("query-version")?),
         machine_types: items(answer("query-machines")?).filter_map(name).collect(),
         is_emulated,
@@ -241,31 +241,31 @@ fn offer(accelerator: Accelerator, context: &CallContext) -> Result<Offer, Probl
     })
 }
 
-fn incompatibility(hardware: &Hardware, offer: &Offer) -> Option<String> {
-    let ((major, minor), (own_major, own_minor)) = (hardware.version, offer.version);
+fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<String> {
+    let ((major, minor), (own_major, own_minor)) = (hardware.version, capabilities.version);
     let kind = |is_emulated| if is_emulated { "under emulation" } else { "with KVM" };
-    let lacking = hardware.features.iter().filter(|name| offer.processor.lacks.contains(name));
+    let lacking = hardware.features.iter().filter(|name| capabilities.processor.lacks.contains(name));
     let lacking = Vec::from_iter(lacking.take(NAMED_FEATURES).map(String::as_str));
-    Some(if offer.version < hardware.version {
+    Some(if capabilities.version < hardware.version {
         format!("its QEMU {own_major}.{own_minor} is older than the machine's, {major}.{minor}")
-    } else if !offer.machine_types.contains(&hardware.machine_type) {
+    } else if !capabilities.machine_types.contains(&hardware.machine_type) {
         format!("its QEMU no longer has the machine type {}", quoted(&hardware.machine_type))
-    } else if offer.is_emulated != hardware.is_emulated {
+    } else if capabilities.is_emulated != hardware.is_emulated {
         format!(
             "the machine runs {}, and would run {} there",
             kind(hardware.is_emulated),
-            kind(offer.is_emulated)
+            kind(capabilities.is_emulated)
         )
-    } else if offer.processor.vendor != hardware.vendor {
+    } else if capabilities.processor.vendor != hardware.vendor {
         format!(
             "its processor is {}, and the machine's is {}",
-            quoted(&offer.processor.vendor),
+            quoted(&capabilities.processor.vendor),
             quoted(&hardware.vendor)
         )
     } else if !lacking.is_empty() {
         format!("its processor lacks {}, which the machine may use", lacking.join(", "))
     } else if let Some((own, needed)) =
-        offer.address_bits.zip(hardware.address_bits).filter(|(own, needed)| own < needed)
+        capabilities.address_bits.zip(hardware.address_bits).filter(|(own, needed)| own < needed)
     {
         format!("its processor has physical addresses of {own} bits, and the machine's have {needed}")
     } else {

@@ -94,7 +94,7 @@ pub(super) fn grow(volume: &Path, options: &[VpsOption]) -> Result<(), Problem> 
     let (disk, wanted) =
         (volume.join(DISK), VpsOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512));
     if disk_bytes(&disk)? < wanted {
-        bitmaps::remove_spoilt(&disk)?;
+        bitmaps::remove_invalid(&disk)?;
         let mut resize = program::command("qemu-img");
         program::run(
             resize.args(["resize", "-q", "-f", "qcow2"]).arg(disk).arg(wanted.to_string()),

@@ -22,7 +22,7 @@ impl Job {
     }
 
     /// A job that must be there, and must not have failed.
-    pub(super) fn sound(qmp: &mut Qmp, name: &str) -> Result<Self, Problem> {
+    pub(super) fn require_healthy(qmp: &mut Qmp, name: &str) -> Result<Self, Problem> {
         let job = Self::find(qmp, name)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
         match job.0.get("error") {
             Some(error) => Err(failed(format!("QEMU cannot copy the disk: {error}"))),

@@ -139,7 +139,7 @@ impl Side {
         self.qmp.ask("blockdev-mirror", job)?;
         self.has_mirror = true;
         self.until(check, |qmp| {
-            let job = Job::sound(qmp, JOB)?;
+            let job = Job::require_healthy(qmp, JOB)?;
             if MAX_DISK_COPIES * disk_bytes + (1 << 30) < job.progress().0 {
                 return Err(failed("the machine writes to its disk faster than that can be copied"));
             }
@@ -166,14 +166,14 @@ impl Side {
             } else if std::mem::replace(&mut aim, wanted) != wanted {
                 qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
             }
-            if has_mirror { Job::sound(qmp, JOB).map(|_| false) } else { Ok(false) }
+            if has_mirror { Job::require_healthy(qmp, JOB).map(|_| false) } else { Ok(false) }
         })?;
         let paused = Instant::now();
         let check = || check().and(check_pause(paused));
         if has_mirror {
             // A mirror that is ready ends on this command with all writes at its target.
             self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
-            self.until(&check, |qmp| Ok(Job::sound(qmp, JOB)?.is("concluded")))?;
+            self.until(&check, |qmp| Ok(Job::require_healthy(qmp, JOB)?.is("concluded")))?;
         }
         self.qmp.ask("migrate-continue", json!({"state": "pre-switchover"}))?;
         self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed"))).map(|()| paused)
@@ -189,7 +189,7 @@ impl Side {
     }
 
     /// Lets the machine that has arrived run.
-    pub(crate) fn go_on(&mut self) -> Result<(), Problem> {
+    pub(crate) fn resume(&mut self) -> Result<(), Problem> {
         self.qmp.ask("cont", json!({}))?;
         let _done_again_by_the_start = self.machine.announce();
         Ok(())

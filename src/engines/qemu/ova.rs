@@ -17,7 +17,7 @@ use crate::records;
 /// The most members: a disk of 8 TiB in the usual pieces of 2 GiB.
 const MAX_MEMBERS: usize = 4_096;
 const CHUNK_BYTES: u64 = 1 << 20;
-const DISK_ENDINGS: [&str; 5] = [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"];
+const DISK_EXTENSIONS: [&str; 5] = [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"];
 const AGAIN: &str = "copy or download it again, or unpack it with tar and give its disk";
 
 /// The offset and the length of a member's contents.
@@ -43,7 +43,7 @@ pub(crate) fn unpack(
     let mut disks = ova.described_disks()?;
     if disks.is_empty() {
         let is_disk = |name: &&String| {
-            DISK_ENDINGS.iter().any(|end| name.to_lowercase().trim_end_matches(".gz").ends_with(end))
+            DISK_EXTENSIONS.iter().any(|end| name.to_lowercase().trim_end_matches(".gz").ends_with(end))
         };
         disks.extend(ova.members.keys().filter(is_disk).cloned());
     }
@@ -106,8 +106,8 @@ impl<R: Read + Seek> Ova<'_, R> {
     }
 
     /// The name and the text of the member with this ending.
-    fn text(&mut self, ending: &str) -> Result<Option<(String, String)>, Problem> {
-        let Some(name) = self.members.keys().find(|name| name.to_lowercase().ends_with(ending)).cloned()
+    fn text(&mut self, extension: &str) -> Result<Option<(String, String)>, Problem> {
+        let Some(name) = self.members.keys().find(|name| name.to_lowercase().ends_with(extension)).cloned()
         else {
             return Ok(None);
         };

@@ -64,7 +64,7 @@ impl Damage {
         self.has_unreadable_tree |= line.trim_start().starts_with("decrypting blob");
     }
 
-    fn can_spoil_backups(&self) -> bool {
+    fn can_corrupt_backups(&self) -> bool {
         !self.changed.is_empty() || self.has_stale_index || self.has_unreadable_tree
     }
 }
@@ -80,7 +80,7 @@ impl Repository<'_> {
         let mut repairs = 0;
         loop {
             let Some((damage, problem)) = self.find_damage(share)? else { return Ok(Integrity::Whole) };
-            if !damage.can_spoil_backups() && (0 < repairs || !may_repair) {
+            if !damage.can_corrupt_backups() && (0 < repairs || !may_repair) {
                 return Ok(Integrity::LacksData(problem));
             }
             if !may_repair || MAX_REPAIRS <= repairs {

@@ -42,7 +42,7 @@ pub(crate) struct Backup {
 pub(super) struct Listing {
     pub(super) backups: Vec<Backup>,
     /// The ids of incomplete snapshots, and of second copies of a backup.
-    pub(super) waste: Vec<String>,
+    pub(super) garbage: Vec<String>,
 }
 
 pub(super) fn point_tag(point: RecoveryPointId) -> String {
@@ -93,12 +93,12 @@ impl Listing {
         for snapshot in own {
             let id = snapshot.id.clone();
             if voided.iter().any(|start| id.starts_with(start)) || snapshot.voided().is_some() {
-                listing.waste.push(id);
+                listing.garbage.push(id);
             } else if let Some(manifest) = snapshot.manifest() {
                 let bytes = snapshot.summary.as_ref().and_then(|summary| summary.total_bytes_processed);
                 match seen.insert((manifest.id, manifest.point)) {
                     true => listing.backups.push(Backup { id, stored: StoredBackup { manifest, bytes } }),
-                    false => listing.waste.push(id),
+                    false => listing.garbage.push(id),
                 }
             }
         }

@@ -64,7 +64,7 @@ impl Repository<'_> {
             let is_expired =
                 |old: &&Backup| old.stored.manifest.point.is_some_and(|id| expired.contains(&id));
             let old = listing.backups.iter().filter(is_expired).map(|old| &old.id);
-            Vec::from_iter(listing.waste.iter().chain(old).cloned())
+            Vec::from_iter(listing.garbage.iter().chain(old).cloned())
         };
         let ids = unwanted(listing);
         if maintenance.keeps_all || ids.is_empty() {

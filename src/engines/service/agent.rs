@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::session::Session;
 use crate::engine::ServerDir;
 use crate::problem::{IoContext, failed, invalid};
-use crate::qemu::agent::{Agent, Ending, refusal};
+use crate::qemu::agent::{Agent, CommandExit, refusal};
 use crate::volume::password;
 
 /// The most input of a command. The agent keeps as much of its output.
@@ -40,7 +40,7 @@ pub(super) fn exec(server_dir: &ServerDir, exec: &Exec, mut session: &Session) -
         (!exec.env.is_empty()).then_some("env").into_iter().chain(exec.env.iter().map(String::as_str)),
     );
     words.extend(exec.command.iter().map(String::as_str));
-    let Ending { code, output, errors, is_cut } =
+    let CommandExit { code, output, errors, is_cut } =
         run(&agent, &words, input.as_deref().unwrap_or_default(), session)?;
     let what = "send the command's output";
     if exec.terminal.is_some() {
@@ -87,7 +87,7 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
 }
 
 /// Runs a program to its end. It is told to end if the session is cut.
-fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<Ending, Problem> {
+fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<CommandExit, Problem> {
     let (program, arguments) = words.split_first().ok_or_else(|| invalid("no program is named"))?;
     let mut command = json!({"path": program, "arg": arguments, "capture-output": true});
     if let Some(members) = command.as_object_mut().filter(|_| !input.is_empty()) {
@@ -97,7 +97,7 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
         Ok(started) => started.get("pid").and_then(Value::as_u64).unwrap_or_default(),
         Err(why) if why.contains("No such file") => {
             let errors = format!("palisade: {program} is not found in the machine\n").into();
-            return Ok(Ending { code: NOT_FOUND, errors, ..Ending::default() });
+            return Ok(CommandExit { code: NOT_FOUND, errors, ..CommandExit::default() });
         }
         Err(why) => return Err(refusal(&why)),
     };
@@ -111,8 +111,8 @@ fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result
             Err(why) if why.contains("disabled") => continue,
             response => response.map_err(|why| refusal(&why))?,
         };
-        if let Some(ending) = Ending::read(&response)? {
-            return Ok(ending);
+        if let Some(exit) = CommandExit::read(&response)? {
+            return Ok(exit);
         }
     }
 }

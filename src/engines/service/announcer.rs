@@ -37,7 +37,7 @@ impl Announcer {
     /// Shows the switches at once where a server is, and lets its addresses follow.
     pub(super) fn begin(&self, vps: VpsId, guest: &dyn Guest) {
         self.enqueue(vps);
-        if let Err(problem) = guest.show_location() {
+        if let Err(problem) = guest.announce_macs() {
             tracing::warn!(%vps, "cannot announce a server: {problem}");
         }
     }

@@ -13,7 +13,7 @@ use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse, Manifest};
 use log_format::event::{EngineKind, Problem};
 
 pub(super) use self::import::Imports;
-use self::import::Sent;
+use self::import::ArchiveContents;
 use super::Service;
 use super::session::Session;
 use crate::context::CallContext;
@@ -42,12 +42,12 @@ impl Service {
     pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, Sent::Export, session),
+            ArchiveSession::Import(pool, fence) => self.import((&pool, None), fence, ArchiveContents::Export, session),
             ArchiveSession::ImportWithin(pool, fence, bytes) => {
-                self.import((&pool, Some(bytes)), fence, Sent::Export, session)
+                self.import((&pool, Some(bytes)), fence, ArchiveContents::Export, session)
             }
             ArchiveSession::MoveIn(pool, fence, bytes) => {
-                self.import((&pool, bytes), fence, Sent::Root, session)
+                self.import((&pool, bytes), fence, ArchiveContents::Root, session)
             }
             ArchiveSession::List(vps) => self.list_files(vps, session),
             ArchiveSession::Pass { vps, has_changes, disk_bytes } => {

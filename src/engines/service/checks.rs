@@ -124,9 +124,9 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
-    let is_sound =
+    let is_valid =
         |own: &EchoAccount| TestAccount::is_name(&own.name) && TestAccount::is_number(&own.echo_number);
-    if order.port == 0 || !order.account.as_ref().is_none_or(is_sound) {
+    if order.port == 0 || !order.account.as_ref().is_none_or(is_valid) {
         return Err(invalid("a test call needs a port, an account such as 199, and a number such as 600"));
     }
     Ok(())

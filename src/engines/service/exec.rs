@@ -23,7 +23,7 @@ use super::Service;
 use super::session::Session;
 use super::test_boot::is_test_boot;
 use crate::engine::ServerDir;
-use crate::lxc::attach::{self, Attached, Ending, RunningContainer, Streams};
+use crate::lxc::attach::{self, Attached, CommandExit, RunningContainer, Streams};
 use crate::lxc::hang_up::HANG_UP_GRACE;
 use crate::lxc::invocation::Invocation;
 use crate::problem::{IoContext, invalid};
@@ -65,14 +65,14 @@ impl Service {
         if let Some(warning) = &invocation.warning {
             send_message(session, exec, warning);
         }
-        let ending = match exec.terminal {
+        let exit = match exec.terminal {
             Some(size) => run_with_terminal(container, &invocation, size, session)?,
             None => run_with_pipes(container, &invocation, session)?,
         };
-        if let Some(complaint) = &ending.complaint {
-            send_message(session, exec, complaint);
+        if let Some(error_message) = &exit.error_message {
+            send_message(session, exec, error_message);
         }
-        Ok(ending.code)
+        Ok(exit.code)
     }
 }
 
@@ -88,7 +88,7 @@ fn run_with_pipes(
     container: RunningContainer,
     invocation: &Invocation,
     session: &Session,
-) -> Result<Ending, Problem> {
+) -> Result<CommandExit, Problem> {
     let pipe = || attach::pipe(invocation).failed_to("make a pipe");
     let ((its_input, input), (output, its_output), (errors, its_errors)) = (pipe()?, pipe()?, pipe()?);
     let command = container.attach(invocation, Streams::Pipes([its_input, its_output, its_errors]))?;
@@ -106,7 +106,7 @@ fn run_with_terminal(
     invocation: &Invocation,
     size: TerminalSize,
     session: &Session,
-) -> Result<Ending, Problem> {
+) -> Result<CommandExit, Problem> {
     let (master, slave) = open_terminal(size).failed_to("open a terminal")?;
     let command = container.attach(invocation, Streams::Terminal(slave.as_fd()))?;
     // `lxc-attach` discards the input that arrives before it has started the command.
@@ -148,7 +148,7 @@ fn end(
     relayed: io::Result<()>,
     session: &Session,
     is_over: &AtomicBool,
-) -> Result<Ending, Problem> {
+) -> Result<CommandExit, Problem> {
     is_over.store(true, Ordering::SeqCst);
     session.shut_down(Shutdown::Read);
     relayed.inspect_err(|_| command.hang_up(HANG_UP_GRACE)).failed_to("relay the command's output")?;

@@ -14,13 +14,13 @@ use super::runs::LiveRun;
 use super::{Service, guest, health};
 use crate::card_names::CardNames;
 use crate::engine::ServerDir;
-use crate::lxc::network_losses::{self, Losses, Mender};
+use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::records::held;
 use crate::{console, lxc};
 
-const MEASURE_INTERVAL: Duration = Mender::POLL_INTERVAL;
+const MEASURE_INTERVAL: Duration = NetworkRepairer::POLL_INTERVAL;
 
 /// The last measurements of each running server.
 #[derive(Default)]
@@ -48,20 +48,20 @@ impl Service {
         let last = held(&self.readings.0).get(&vps).filter(|last| last.run == run.id).map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
         let ended = self.require_lease(vps).err().map(|_| Connection::LeaseEnded);
-        Gauges { connection: ended.or(gauges.connection), snapshot: self.troubles.of(vps), ..gauges }
+        Gauges { connection: ended.or(gauges.connection), snapshot: self.pending_undos.of(vps), ..gauges }
     }
 
     pub(super) fn watch_gauges(self: &Arc<Self>) {
-        let mut menders = BTreeMap::<(VpsId, u32), Mender>::new();
+        let mut repairers = BTreeMap::<(VpsId, u32), NetworkRepairer>::new();
         loop {
             let runs = self.runs.live();
-            menders.retain(|(vps, id), _| runs.get(vps).is_some_and(|run| run.id == *id));
+            repairers.retain(|(vps, id), _| runs.get(vps).is_some_and(|run| run.id == *id));
             held(&self.readings.0).retain(|vps, last| runs.get(vps).is_some_and(|run| run.id == last.run));
             let links = if runs.is_empty() { None } else { netlink::links().ok() };
             for (vps, run) in runs {
                 let server_dir = self.server_dirs.of(vps);
-                let mender = menders.entry((vps, run.id)).or_default();
-                let found = links.as_ref().and_then(|links| connection(self, &server_dir, &run, links, mender));
+                let repairer = repairers.entry((vps, run.id)).or_default();
+                let found = links.as_ref().and_then(|links| connection(self, &server_dir, &run, links, repairer));
                 let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
                 let last = held(&self.readings.0).get(&vps).map(|last| last.printed);
                 let printed = console::length(&server_dir.folder);
@@ -90,12 +90,12 @@ fn connection(
     server_dir: &ServerDir,
     run: &LiveRun,
     links: &[Link],
-    mender: &mut Mender,
+    repairer: &mut NetworkRepairer,
 ) -> Option<Connection> {
     let guest = guest(server_dir)?;
     let has_carriers = guest.ports(links).ok()?.iter().all(|port| port.has_carrier);
     if !has_carriers || health::is_unplugged(server_dir, guest.as_ref(), links) {
-        *mender = Mender::default();
+        *repairer = NetworkRepairer::default();
         return Some(Connection::PortUnplugged);
     }
     let cards = PortFiles(&server_dir.folder).settings().map(|settings| settings.cards).unwrap_or_default();
@@ -111,10 +111,10 @@ fn connection(
         needed.all(|own| !losses.addresses.contains(&own.addr()))
     });
     // A request that changes the server's addresses holds this lock.
-    if mender.is_due(losses)
+    if repairer.is_due(losses)
         && let Some(_lock) = service.locks.try_take(server_dir.vps, LockKind::Power)
     {
         network_losses::restore(server_dir, guest.as_ref());
     }
-    Some(if is_whole || !mender.has_tried() { Connection::Connected } else { Connection::AddressMissing })
+    Some(if is_whole || !repairer.has_tried() { Connection::Connected } else { Connection::AddressMissing })
 }

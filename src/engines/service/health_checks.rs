@@ -294,8 +294,8 @@ fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
         return (if has_started { HealthCheckResult::Silent } else { HealthCheckResult::Unknown }, Some(command));
     }
     match command.finish() {
-        Ok(ending) if ending.code == 0 => (HealthCheckResult::Answered, None),
-        Ok(ending) if ending.complaint.is_none() => (HealthCheckResult::Silent, None),
+        Ok(exit) if exit.code == 0 => (HealthCheckResult::Answered, None),
+        Ok(exit) if exit.error_message.is_none() => (HealthCheckResult::Silent, None),
         // LXC cannot enter the container, or that has no shell.
         Ok(_) | Err(_) => (HealthCheckResult::Unknown, None),
     }

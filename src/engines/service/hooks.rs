@@ -122,10 +122,10 @@ impl Service {
                 return Err(failure(format!("did not end within {seconds} s, and was killed"), &output));
             }
         }
-        let ending = hook
+        let exit = hook
             .finish()
             .map_err(|problem| failure(format!("did not start: {}", problem.detail), &output))?;
-        match (ending.code, ending.complaint) {
+        match (exit.code, exit.error_message) {
             (0, _) => Ok(output),
             (_, Some(_)) => {
                 Err(failure("cannot be run; check its first line, such as #!/bin/sh".to_owned(), &output))

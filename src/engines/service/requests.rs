@@ -322,7 +322,7 @@ impl Service {
     pub(super) fn stop_locked(&self, server_dir: &ServerDir, grace: Duration) -> Result<Option<Stop>, Problem> {
         self.runs.expect_end(server_dir.vps);
         runs::remove_record(server_dir);
-        let stop = guest(server_dir).map(|guest| self.minding_full_ceph(server_dir, grace, || guest.stop(grace)));
+        let stop = guest(server_dir).map(|guest| self.stop_despite_full_ceph(server_dir, grace, || guest.stop(grace)));
         let stop = stop.transpose()?;
         self.runs.forget(server_dir);
         clean_up(server_dir);

@@ -96,7 +96,7 @@ impl Service {
     }
 
     /// Calls `stop`, and frees the processes that it has killed if they wait for a full Ceph.
-    pub(super) fn minding_full_ceph<T>(
+    pub(super) fn stop_despite_full_ceph<T>(
         &self,
         server_dir: &ServerDir,
         grace: Duration,

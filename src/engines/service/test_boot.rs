@@ -12,7 +12,7 @@ use super::{Service, engine, guest};
 use crate::card_names::CardNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
-use crate::lxc::network_losses::{self, Losses, Mender};
+use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::Process;
 use crate::{console, records};
@@ -93,7 +93,7 @@ impl Service {
         let ask = HealthProbe::of(check, definition.card.clone()).filter(|_| can_be_asked);
         let boot_limit = engine(definition.engine).boot_limit();
         let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
-        let mut mender = Mender::default();
+        let mut repairer = NetworkRepairer::default();
         let mut next_poll = Duration::ZERO;
         let mut best = HealthCheckResult::Silent;
         let mut alive_at = None;
@@ -121,10 +121,10 @@ impl Service {
             if let Some(init) =
                 process.filter(|_| definition.engine == EngineKind::Lxc && next_poll <= waited)
             {
-                next_poll = waited + Mender::POLL_INTERVAL;
+                next_poll = waited + NetworkRepairer::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|own| own.address));
                 let names = CardNames::read(&server_dir.folder);
-                if mender.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
+                if repairer.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
                     network_losses::restore(server_dir, guest);
                     // Only now can it answer from outside.
                     alive_at = None;

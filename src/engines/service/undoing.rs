@@ -22,7 +22,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The running servers that have a trouble.
 #[derive(Default)]
-pub(super) struct Troubles(Mutex<BTreeMap<VpsId, Entry>>);
+pub(super) struct PendingUndos(Mutex<BTreeMap<VpsId, Entry>>);
 
 struct Entry {
     trouble: SnapshotTrouble,
@@ -31,7 +31,7 @@ struct Entry {
     next_attempt: Option<Instant>,
 }
 
-impl Troubles {
+impl PendingUndos {
     pub(super) fn of(&self, vps: VpsId) -> Option<SnapshotTrouble> {
         let is_shown = |entry: &&Entry| {
             entry.trouble != SnapshotTrouble::StillFrozen || USUAL_FREEZE <= entry.since.elapsed()
@@ -50,7 +50,7 @@ impl Service {
             };
             let (found, now) =
                 (BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble)), Instant::now());
-            let mut known = held(&self.troubles.0);
+            let mut known = held(&self.pending_undos.0);
             known.retain(|vps, entry| found.get(vps) == Some(&entry.trouble));
             for (vps, trouble) in found {
                 let entry =
@@ -75,7 +75,7 @@ impl Service {
         {
             tracing::warn!(%vps, "cannot undo what a snapshot has done: {problem}");
         }
-        if let Some(entry) = held(&self.troubles.0).get_mut(&vps) {
+        if let Some(entry) = held(&self.pending_undos.0).get_mut(&vps) {
             entry.next_attempt = Some(Instant::now() + MAX_RETRY_DELAY.min(entry.since.elapsed() / 10));
         }
     }

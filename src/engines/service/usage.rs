@@ -29,8 +29,8 @@ pub(super) struct Meters(Mutex<BTreeMap<VpsId, Arc<Meter>>>);
 /// the list of processes.
 #[derive(Default)]
 struct Meter {
-    load: Mutex<Gauge<Load>>,
-    size: Mutex<Gauge<Option<Result<Measured, Problem>>>>,
+    load: Mutex<Measurement<Load>>,
+    size: Mutex<Measurement<Option<Result<Measured, Problem>>>>,
 }
 
 /// The size of a volume.
@@ -42,7 +42,7 @@ pub(super) struct Measured {
 }
 
 #[derive(Default)]
-struct Gauge<T> {
+struct Measurement<T> {
     value: T,
     measured: Option<Instant>,
     is_measuring: bool,
@@ -136,7 +136,7 @@ impl Service {
     fn measure<T: 'static>(
         self: &Arc<Self>,
         meter: &Arc<Meter>,
-        gauge_of: fn(&Meter) -> &Mutex<Gauge<T>>,
+        gauge_of: fn(&Meter) -> &Mutex<Measurement<T>>,
         measure: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<(), Problem> {
         let mut gauge = held(gauge_of(meter));
@@ -145,7 +145,7 @@ impl Service {
             spawn_background(self, move |service| {
                 let value = measure(service);
                 *held(gauge_of(&meter)) =
-                    Gauge { value, measured: Some(Instant::now()), is_measuring: false };
+                    Measurement { value, measured: Some(Instant::now()), is_measuring: false };
             })?;
             gauge.is_measuring = true;
         }

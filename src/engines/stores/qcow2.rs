@@ -34,7 +34,7 @@ const FILES_DIR: &str = "files";
 /// The name of the file with a snapshot's guid and its number among the server's snapshots.
 const LABEL_FILE: &str = "label";
 /// The name of the file that says why a snapshot had to read its whole disk.
-const REMARK_FILE: &str = "remark";
+const FULL_READ_REASON_FILE: &str = "remark";
 /// A stream is passed on in pieces of this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
@@ -103,7 +103,7 @@ impl Qcow2 {
                     Copied::Changes(since, changes) => (since, changes),
                     Copied::Whole(reason) => {
                         reason.map_or(Ok(()), |text| {
-                            files::replace(&folder.join(REMARK_FILE), text.as_bytes())
+                            files::replace(&folder.join(FULL_READ_REASON_FILE), text.as_bytes())
                         })?;
                         return files::rename(&target, &files.join(RAW_DISK));
                     }
@@ -188,7 +188,7 @@ impl VolumeStore for Qcow2 {
     fn finish(&self, vps: VpsId) -> Result<PathBuf, Problem> {
         self.tree.finish(vps, |draft| {
             if let Some(disk) = CephDisk::of(draft)? {
-                disk.take_in(&draft.join(DISK), virtual_bytes(draft).map_err(failed("read the disk"))?)?;
+                disk.import(&draft.join(DISK), virtual_bytes(draft).map_err(failed("read the disk"))?)?;
             }
             sync(draft)
         })
@@ -232,8 +232,8 @@ impl VolumeStore for Qcow2 {
         })
     }
 
-    fn remark(&self, vps: VpsId, point: RecoveryPointId) -> Option<String> {
-        fs::read_to_string(self.tree.point((vps, point)).join(REMARK_FILE)).ok()
+    fn full_read_reason(&self, vps: VpsId, point: RecoveryPointId) -> Option<String> {
+        fs::read_to_string(self.tree.point((vps, point)).join(FULL_READ_REASON_FILE)).ok()
     }
 
     fn read_snapshot(&self, vps: VpsId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {

@@ -12,8 +12,8 @@ use log_format::ids::VpsId;
 use super::Capacity;
 
 /// All cushions together are the pool's size divided by this number.
-const CUSHIONS_DIVISOR: u64 = 10;
-const MIN_CUSHION_BYTES: u64 = 32 << 20;
+const MARGINS_DIVISOR: u64 = 10;
+const MIN_MARGIN_BYTES: u64 = 32 << 20;
 /// The smallest change of a share for which a quota is set again.
 const MIN_CHANGE_BYTES: u64 = 1 << 20;
 
@@ -59,10 +59,10 @@ impl Claim {
 
 /// The quotas that must change, each with its new limit. No limit is below the volume's use.
 pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
-    let cushion = (pool.total_bytes / CUSHIONS_DIVISOR / claims.len().max(1) as u64).max(MIN_CUSHION_BYTES);
+    let margin = (pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64).max(MIN_MARGIN_BYTES);
     let change = |(claim, headroom): (&Claim, u64)| {
         // `headrooms` holds an eighth back, which covers this tolerance.
-        let tolerance = (headroom.saturating_sub(cushion) / 8).max(MIN_CHANGE_BYTES);
+        let tolerance = (headroom.saturating_sub(margin) / 8).max(MIN_CHANGE_BYTES);
         let is_close = |present: u64| match headroom == claim.wanted() {
             true => present == headroom,
             false => present <= claim.wanted() && present.abs_diff(headroom) <= tolerance,
@@ -70,7 +70,7 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
         let stays = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
         (!stays).then_some((claim.quota.vps, claim.quota.used_bytes.saturating_add(headroom)))
     };
-    claims.iter().zip(headrooms(pool, claims, cushion)).filter_map(change).collect()
+    claims.iter().zip(headrooms(pool, claims, margin)).filter_map(change).collect()
 }
 
 /// The free bytes that spare copies must leave to a pool's servers: their cushions, and all that
@@ -78,19 +78,19 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(VpsId, u64)> {
 pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
     let fixed = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
     let sizes = fixed().filter_map(|claim| claim.disk_bytes).fold(pool.reserve_bytes(), u64::saturating_add);
-    let cushion = pool.total_bytes / CUSHIONS_DIVISOR / claims.len().max(1) as u64;
+    let margin = pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64;
     let promise = |claim: &Claim| match claim.disk_bytes {
         Some(_) if sizes <= pool.total_bytes => claim.wanted(),
-        Some(_) | None => cushion.min(claim.wanted()),
+        Some(_) | None => margin.min(claim.wanted()),
     };
     claims.iter().map(promise).sum()
 }
 
-fn headrooms(pool: Capacity, claims: &[Claim], cushion: u64) -> Vec<u64> {
+fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     let unwritten: u64 = claims.iter().map(|claim| claim.quota.unwritten_bytes).sum();
     let (free, reserve) = (pool.free_bytes.saturating_sub(unwritten), pool.reserve_bytes());
-    let full_cushion = |claim: &Claim| cushion.min(claim.wanted());
-    let kept = |claim: &Claim| claim.quota.headroom().unwrap_or(cushion).min(full_cushion(claim));
+    let full_margin = |claim: &Claim| margin.min(claim.wanted());
+    let kept = |claim: &Claim| claim.quota.headroom().unwrap_or(margin).min(full_margin(claim));
     let mut shares: Vec<_> = claims.iter().map(|claim| (claim, 0)).collect();
     let left = |shares: &[(&Claim, u64)]| {
         free.saturating_sub(reserve).saturating_sub(shares.iter().map(|(_, given)| given).sum())
@@ -103,7 +103,7 @@ fn headrooms(pool: Capacity, claims: &[Claim], cushion: u64) -> Vec<u64> {
     let (mut amount, mut waiting) = (left(&shares), Vec::from_iter(&mut shares));
     waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));
     for (claim, given) in waiting {
-        let more = (full_cushion(claim) - *given).min(amount);
+        let more = (full_margin(claim) - *given).min(amount);
         (*given, amount) = (*given + more, amount - more);
     }
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.

@@ -90,8 +90,8 @@ impl Head {
     pub(super) fn decode(bytes: [u8; HEAD_BYTES]) -> io::Result<Self> {
         let [kind, a, b, c, d, e, f, g, h, hash @ ..] = bytes;
         let length = u32::from_le_bytes([a, b, c, d]);
-        let is_sound = length == !u32::from_le_bytes([e, f, g, h]) && length as usize <= MAX_BODY;
-        let kind = [Kind::Message, Kind::Data].into_iter().find(|known| is_sound && *known as u8 == kind);
+        let is_valid = length == !u32::from_le_bytes([e, f, g, h]) && length as usize <= MAX_BODY;
+        let kind = [Kind::Message, Kind::Data].into_iter().find(|known| is_valid && *known as u8 == kind);
         Ok(Self { kind: kind.ok_or_else(damaged)?, length: length as usize, hash })
     }
 

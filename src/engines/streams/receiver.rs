@@ -14,7 +14,7 @@ use tokio::net::unix::{ReadHalf, WriteHalf};
 
 use super::frame::{self, Message};
 use super::local::{self, Watchdog};
-use super::noise;
+use super::link_test;
 use crate::client::Client;
 use crate::wire::Side;
 
@@ -91,7 +91,7 @@ where
         let offered = match frame::read(&mut input, &mut Vec::new()).await.map_err(connection_lost)? {
             Some(Message::Ship(request)) => request,
             Some(Message::Measure) => {
-                let measured = noise::acknowledge_test_data(&mut input, &mut output).await;
+                let measured = link_test::acknowledge_test_data(&mut input, &mut output).await;
                 return measured.map(|()| None).map_err(connection_lost);
             }
             Some(_) | None => return Err(connection_lost(frame::unexpected_message())),
@@ -108,12 +108,12 @@ where
         keep(arrival.clone()).await.map(|()| Some(arrival))
     };
     let result = watchdog.guard(client.copy_timeout, transfer).await;
-    let farewell = async {
+    let close_connection = async {
         result.clone().map_or_else(Message::Failed, |_| Message::Committed).write(&mut output).await?;
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
     // An error is ignored: a source that misses the last message repeats the transfer.
-    let _ = tokio::time::timeout(CLOSE_TIMEOUT, farewell).await;
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, close_connection).await;
     result
 }
 

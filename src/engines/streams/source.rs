@@ -68,7 +68,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     });
     let (base, estimate) =
         (header.base.map(|base| (base.point, base.guid)), estimate.map_err(io::Error::other)?);
-    let fallback = fallback.or_else(|| base.and_then(|_| part.store.remark(vps, point)));
+    let fallback = fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(vps, point)));
     Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
 }
 

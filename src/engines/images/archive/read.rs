@@ -12,7 +12,7 @@ use super::{BUFFER_BYTES, CONTAINER_FILES, MACHINE_FILES, reworded};
 use crate::context::CallContext;
 use crate::images::compression::Decoder;
 use crate::images::layer::{Role, Unpacker, entry_problem, safe_relative_path};
-use crate::images::tar::{Ending, Entry, Kind, Reader, bad_data};
+use crate::images::tar::{EndProof, Entry, Kind, Reader, bad_data};
 use crate::images::{SpaceGuard, close_volume, finish_volume, image_problem};
 use crate::problem::{IoContext, invalid};
 use crate::qemu::convert;
@@ -51,7 +51,7 @@ impl<'a> Incoming<'a> {
         }
         let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).failed_to("start zstd")?);
         let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
-        let mut archive = Reader::new(plain, Ending::Marked);
+        let mut archive = Reader::new(plain, EndProof::Marked);
         Ok(Self { manifest: read_manifest(&mut archive)?, archive })
     }
 
@@ -151,7 +151,7 @@ impl<'a> Incoming<'a> {
 
 /// Reads an unpacked archive as an import does, and returns the paths that it would write.
 pub(crate) fn paths_in(plain: &[u8]) -> Result<Vec<PathBuf>, Problem> {
-    let (mut archive, mut paths) = (Reader::new(plain, Ending::Marked), Vec::new());
+    let (mut archive, mut paths) = (Reader::new(plain, EndProof::Marked), Vec::new());
     read_manifest(&mut archive)?;
     while let Some(entry) = archive.next_entry().map_err(unreadable)? {
         paths.push(safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path)).map_err(unreadable)?);

@@ -18,7 +18,7 @@ const MAX_DIGITS: usize = 20;
 
 /// What proves that an archive is whole.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::images) enum Ending {
+pub(in crate::images) enum EndProof {
     /// The archive must end with a block of zeros.
     Marked,
     /// The caller checks a digest. So the archive may end right after the contents of its last
@@ -29,7 +29,7 @@ pub(in crate::images) enum Ending {
 /// Yields the entries of an archive. Reading from it gives the data of the current entry.
 pub(in crate::images) struct Reader<R> {
     source: R,
-    ending: Ending,
+    end_proof: EndProof,
     /// The bytes of the current entry's data that were not read yet.
     unread: u64,
     /// The bytes between the current entry's data and the next header.
@@ -38,8 +38,8 @@ pub(in crate::images) struct Reader<R> {
 }
 
 impl<R: Read> Reader<R> {
-    pub(in crate::images) const fn new(source: R, ending: Ending) -> Self {
-        Self { source, ending, unread: 0, padding: 0, has_read_header: false }
+    pub(in crate::images) const fn new(source: R, end_proof: EndProof) -> Self {
+        Self { source, end_proof, unread: 0, padding: 0, has_read_header: false }
     }
 
     /// The next entry; `None`: the archive is whole, and its source was read to the end.
@@ -77,7 +77,7 @@ impl<R: Read> Reader<R> {
         io::copy(&mut self.source.by_ref().take(std::mem::take(&mut self.padding)), &mut io::sink())?;
         let mut block = Vec::with_capacity(BLOCK_BYTES as usize);
         self.source.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
-        if block.is_empty() && self.ending == Ending::Verified {
+        if block.is_empty() && self.end_proof == EndProof::Verified {
             return Ok(None);
         }
         let is_whole = block.len() as u64 == BLOCK_BYTES;
@@ -100,7 +100,7 @@ impl<R: Read> Reader<R> {
         let mut trailer = Vec::new();
         let length = self.source.by_ref().take(MAX_TRAILING_BYTES).read_to_end(&mut trailer)?;
         // A range of zeros in the middle of a damaged archive looks like the archive's end.
-        let has_data = self.ending == Ending::Marked && trailer.iter().any(|byte| *byte != 0);
+        let has_data = self.end_proof == EndProof::Marked && trailer.iter().any(|byte| *byte != 0);
         if has_data || length as u64 == MAX_TRAILING_BYTES {
             return Err(bad_data("the archive is damaged: more data follows its end"));
         }

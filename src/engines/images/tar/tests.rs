@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use ::tar::{Builder, EntryType, Header};
 use proptest::prelude::*;
 
-use super::{BLOCK_BYTES, Ending, Kind, Reader};
+use super::{BLOCK_BYTES, EndProof, Kind, Reader};
 
 /// An archive with a long name, a link, and a sparse file in each of two PAX forms.
 fn sample() -> Vec<u8> {
@@ -36,7 +36,7 @@ fn header(kind: EntryType, size: usize) -> Header {
 
 /// Reads all entries, checks that each file's extents fit its size and its data, and counts them.
 fn count_entries(archive: &[u8]) -> io::Result<usize> {
-    let (mut reader, mut count) = (Reader::new(archive, Ending::Marked), 0);
+    let (mut reader, mut count) = (Reader::new(archive, EndProof::Marked), 0);
     while let Some(entry) = reader.next_entry()? {
         let length = reader.read_to_end(&mut Vec::new())? as u64;
         if let Kind::File { size, extents } = entry.kind {

@@ -64,9 +64,9 @@ impl<'a> Copy<'a> {
     /// Runs a script with the copy's folder as `$1`, and the user's path as `$2`.
     fn script(&self, text: &str) -> Result<(), Problem> {
         let words = ["sh", "-ec", &format!("umask 022; {text}"), "sh", &self.folder, self.path];
-        let (ending, path) =
+        let (exit, path) =
             (run(&self.agent, &words, &[], self.session)?, quoted(Path::new(self.path).display()));
-        match ending.code {
+        match exit.code {
             0 => Ok(()),
             IS_MISSING => Err(missing(format!("the server has no file or folder for {path}"))),
             IS_FOLDER => Err(invalid(format!("{path} is a folder; name a file, or use an archive"))),
@@ -74,7 +74,7 @@ impl<'a> Copy<'a> {
                 "{path} is a device, a pipe or a socket; only files and folders are copied"
             ))),
             _ => {
-                let said = quoted(String::from_utf8_lossy(&ending.errors).trim().escape_debug());
+                let said = quoted(String::from_utf8_lossy(&exit.errors).trim().escape_debug());
                 Err(failed(format!("the machine cannot copy {path}: {said}")))
             }
         }

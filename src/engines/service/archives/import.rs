@@ -46,7 +46,7 @@ struct Import {
 
 /// What the archive of an import holds.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sent {
+pub(super) enum ArchiveContents {
     Export,
     /// The root of a machine.
     Root,
@@ -84,7 +84,7 @@ impl Service {
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
         fence: Fence,
-        sent: Sent,
+        sent: ArchiveContents,
         session: &Session,
     ) -> Result<(), Problem> {
         self.imports.open(fence)?;
@@ -177,7 +177,7 @@ impl Service {
     fn receive_volume(
         &self,
         (pool, disk_bytes): (&str, Option<u64>),
-        (fence, sent): (Fence, Sent),
+        (fence, sent): (Fence, ArchiveContents),
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -187,7 +187,7 @@ impl Service {
             return Err(invalid(format!("{vps} has a volume here already, in {}", folder.display())));
         }
         session.accept()?;
-        let archive = (sent == Sent::Export).then(|| Incoming::begin(session.input())).transpose()?;
+        let archive = (sent == ArchiveContents::Export).then(|| Incoming::begin(session.input())).transpose()?;
         let needed = archive.as_ref().map_or(EngineKind::Lxc, |archive| archive.manifest.engine);
         if needed != store.kind().engine() {
             let (guest, kinds) = match needed {

@@ -115,7 +115,7 @@ impl Service {
         self.fences.admit(fence).and(self.leases.allow_start(fence.vps))?;
         link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
         let Message::Go(millis) = link.receive(&is_there)? else { return Err(unexpected_message()) };
-        side.go_on()?;
+        side.resume()?;
         note_arrival(&server_dir, (fence.epoch, millis))
     }
 

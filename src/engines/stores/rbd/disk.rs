@@ -59,7 +59,7 @@ impl CephDisk {
     }
 
     /// Makes the disk from a qcow2 file of this size, and leaves an empty file in its place.
-    pub(in crate::stores) fn take_in(&self, file: &Path, bytes: u64) -> Result<(), Problem> {
+    pub(in crate::stores) fn import(&self, file: &Path, bytes: u64) -> Result<(), Problem> {
         let context = CallContext::default();
         self.remove().and_then(|()| self.ceph.create(&name_of(self.vps), bytes))?;
         let mut convert = command("qemu-img");

@@ -23,10 +23,10 @@ pub(super) enum Role {
     Draft,
     Volume,
     /// The dataset only holds snapshots.
-    Carrier,
+    SnapshotHolder,
     /// The dataset was emptied, and stays only for other programs' snapshots, bookmarks or
     /// children.
-    Spent,
+    Emptied,
     /// The dataset is a short-lived clone, through which a snapshot's files are read.
     Reader,
 }
@@ -49,7 +49,7 @@ impl Dataset {
 pub(super) enum Kind {
     Point(RecoveryPointId),
     /// An unfinished or dropped snapshot, which is to be destroyed.
-    Waste,
+    Garbage,
     /// A snapshot that was dropped while another program held it. ZFS destroys it once its last
     /// hold and clone are gone.
     Deferred,
@@ -63,7 +63,7 @@ impl Kind {
             Some(_) if is_deferred => Self::Deferred,
             Some(point) => Self::Point(point),
             None if label == dropped_label(guid) || label.strip_prefix("part-").is_some_and(is_part) => {
-                Self::Waste
+                Self::Garbage
             }
             None => Self::Foreign,
         }
@@ -94,7 +94,7 @@ impl ZfsSnapshot {
     }
 
     fn is_dropped(&self) -> bool {
-        matches!(self.kind, Kind::Waste | Kind::Deferred)
+        matches!(self.kind, Kind::Garbage | Kind::Deferred)
     }
 }
 
@@ -179,13 +179,13 @@ impl ServerDatasets {
     pub(super) fn can_receive_after(&self, base: &ZfsSnapshot) -> bool {
         let last_own = self.snapshots_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
         last_own.is_some_and(|last| last.name == base.name)
-            && self.dataset_of(base).is_some_and(|line| line.role == Role::Carrier)
+            && self.dataset_of(base).is_some_and(|line| line.role == Role::SnapshotHolder)
     }
 
     /// The cleanup steps that are possible now, the most urgent first.
     pub(super) fn cleanup_steps(&self) -> impl Iterator<Item = CleanupStep> {
         let is_free = |mark: &&ZfsSnapshot| !mark.is_held && self.clones_of(mark).next().is_none();
-        let waste = self.marks.iter().filter(|mark| mark.kind == Kind::Waste).filter(is_free);
+        let garbage = self.marks.iter().filter(|mark| mark.kind == Kind::Garbage).filter(is_free);
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
         let bare = idle().filter(|line| {
             self.last_snapshot_of(&line.name).is_none() && !self.has_items_of_other_programs(&line.name)
@@ -198,12 +198,12 @@ impl ServerDatasets {
             self.clones_of(self.last_snapshot_of(&line.name)?).find(is_needed)
         });
         let spent = idle().filter(|line| {
-            line.role == Role::Carrier
+            line.role == Role::SnapshotHolder
                 && !self.has_points(line)
                 && self.has_items_of_other_programs(&line.name)
         });
-        let doomed = waste.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
-        doomed
+        let to_destroy = garbage.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
+        to_destroy
             .map(|name| CleanupStep::Destroy(name.clone()))
             .chain(promotable.map(|line| CleanupStep::Promote(line.name.clone())))
             .chain(spent.map(|line| CleanupStep::Empty(line.name.clone())))
@@ -215,7 +215,7 @@ impl ServerDatasets {
         let held = dropped().filter(|mark| mark.is_held).map(|ZfsSnapshot { name, .. }| {
             format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
         });
-        let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Spent);
+        let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Emptied);
         held.chain(clones.map(|Dataset { name, .. }| {
             format!(
                 "{name} stays for another program's snapshots or bookmarks, and keeps a dropped recovery \
@@ -259,9 +259,9 @@ fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
     match property? {
         "draft" => Some(Role::Draft),
         "volume" => Some(Role::Volume),
-        "spent" => Some(Role::Spent),
+        "spent" => Some(Role::Emptied),
         "reader" => Some(Role::Reader),
-        "-" => Some(Role::Carrier),
+        "-" => Some(Role::SnapshotHolder),
         _ => None,
     }
 }

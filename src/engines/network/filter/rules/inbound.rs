@@ -80,7 +80,7 @@ impl Additions {
         } else {
             added.calls = &RTP;
             added.judgement = Some("goto $ID_inbound");
-            VISITS.replace("$IF_ANSWER", IF_ASKED) + &judging(ports, access.phones)
+            VISITS.replace("$IF_ANSWER", IF_ASKED) + &inbound_chains(ports, access.phones)
         };
         added.declarations = template
             .replace("$ACCEPT_CALLS", &for_calls("accept"))
@@ -93,7 +93,7 @@ impl Additions {
 }
 
 /// The sets and chains that judge what a guest receives.
-fn judging(ports: &InboundPorts, phones: &[IpAddr]) -> String {
+fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
     let mut rules = Vec::from_iter(ports.rules.iter().flat_map(lines_of));
     if ports.closes_others {
         rules.push("goto $ID_bar".to_owned());

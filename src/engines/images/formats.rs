@@ -38,7 +38,7 @@ const NO_KNOWN_FORM: &str = "the image is no root file system with /sbin/init, n
                              and no archive of `docker save` with manifest.json";
 
 /// The kind of image that a folder holds, and the subfolder in which it lies.
-enum Form {
+enum ImageFormat {
     RootFileSystem(PathBuf),
     /// An OCI layout, or the files of `docker save`.
     Layout(PathBuf),
@@ -61,19 +61,19 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
         ImageLocation::File(file) => unpack_archive(source, file, draft, context)?,
         ImageLocation::Folder(top, path) => {
             match source.reader.run(|| recognise(&records::path_of(top))).failed_to("examine the image")?? {
-                Form::RootFileSystem(inner) => {
+                ImageFormat::RootFileSystem(inner) => {
                     refuse_tag(source)?;
                     let root = Root::create(&draft.join(ROOTFS))?;
                     let adapted = copy_folder(source, top, &inner, &root, context)?;
                     guest::list_adapted_files(draft, adapted)?;
                     prepare_system(&root)?
                 }
-                Form::Export(_) => {
+                ImageFormat::Export(_) => {
                     return Err(invalid(
                         "the image is an unpacked export; give the export's file, or its folder rootfs",
                     ));
                 }
-                Form::Layout(inner) => {
+                ImageFormat::Layout(inner) => {
                     let open = |name: &Path| source.reader.open_image(&path.join(&inner).join(name));
                     Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)?
                 }
@@ -97,8 +97,8 @@ pub(super) fn hash_folder(
 ) -> Result<(), Problem> {
     let path = records::path_of(top);
     match recognise(&path)? {
-        Form::RootFileSystem(_) | Form::Export(_) => folder::hash_tree(top, hasher, context),
-        Form::Layout(inner) => {
+        ImageFormat::RootFileSystem(_) | ImageFormat::Export(_) => folder::hash_tree(top, hasher, context),
+        ImageFormat::Layout(inner) => {
             // Hashing the lists is enough, since they hold the digests of all other files.
             let lists =
                 IMAGE_INDEX_FILES.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
@@ -123,9 +123,9 @@ fn unpack_archive(
         Unpacker::run(plain, Role::Whole, &files, &mut space_guard, context)
     })?;
     let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
-        Form::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),
-        Form::RootFileSystem(inner) => (inner, None),
-        Form::Export(inner) => {
+        ImageFormat::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),
+        ImageFormat::RootFileSystem(inner) => (inner, None),
+        ImageFormat::Export(inner) => {
             (inner.join(ROOTFS), Some(Launch { is_from_export: true, ..Launch::read(&scratch.join(inner))? }))
         }
     };
@@ -151,12 +151,12 @@ pub(super) fn launch_as_image(launch: Launch, root: &Root) -> Result<Launch, Pro
 /// The subfolder of an unpacked archive that is the root of a machine.
 pub(super) fn root_of_machine(top: &Path) -> Result<PathBuf, Problem> {
     match recognise(top) {
-        Ok(Form::RootFileSystem(inner)) => Ok(inner),
-        Ok(Form::Export(_)) => Err(invalid(
+        Ok(ImageFormat::RootFileSystem(inner)) => Ok(inner),
+        Ok(ImageFormat::Export(_)) => Err(invalid(
             "the archive is an export in another form; pack it as in \
              `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`",
         )),
-        Ok(Form::Layout(_)) => {
+        Ok(ImageFormat::Layout(_)) => {
             Err(invalid("the archive is an OCI or Docker image; give it to `palisade image add`"))
         }
         Err(problem) if problem.detail == NO_KNOWN_FORM => Err(invalid(
@@ -232,16 +232,16 @@ pub(super) fn copy_files(
 
 /// Recognises the kind of image in `top`, or in its only subfolder if the archive was made one
 /// level higher.
-fn recognise(top: &Path) -> Result<Form, Problem> {
+fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
     let names: Vec<_> = fs::read_dir(top).failed_to("examine the image")?.flatten().take(2).collect();
     let only_name = names.first().filter(|_| names.len() == 1).map(|entry| PathBuf::from(entry.file_name()));
     for inner in [PathBuf::new()].into_iter().chain(only_name.filter(|name| is_folder(&top.join(name)))) {
         let folder = top.join(&inner);
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
-            return Ok(Form::RootFileSystem(inner));
+            return Ok(ImageFormat::RootFileSystem(inner));
         } else if has("manifest.json") && has(launch::FILE) && is_folder(&folder.join(ROOTFS)) {
-            return Ok(Form::Export(inner));
+            return Ok(ImageFormat::Export(inner));
         } else if has("manifest.json") && (has(DISK) || has(RAW_DISK)) {
             return Err(invalid(
                 "the image is the export of a virtual machine; give it to `palisade server import`",
@@ -251,11 +251,11 @@ fn recognise(top: &Path) -> Result<Form, Problem> {
                 "the image is a folder of `skopeo copy … dir:`; convert it: `skopeo copy dir:FOLDER oci:NEW`",
             ));
         } else if has("index.yaml") {
-            return root_of_incus_export(&folder).map(|root| Form::RootFileSystem(inner.join(root)));
+            return root_of_incus_export(&folder).map(|root| ImageFormat::RootFileSystem(inner.join(root)));
         } else if IMAGE_INDEX_FILES.into_iter().any(has) {
-            return Ok(Form::Layout(inner));
+            return Ok(ImageFormat::Layout(inner));
         } else if has("metadata.yaml") && is_folder(&folder.join(ROOTFS)) && has_init(&folder.join(ROOTFS)) {
-            return Ok(Form::RootFileSystem(inner.join(ROOTFS)));
+            return Ok(ImageFormat::RootFileSystem(inner.join(ROOTFS)));
         } else if has("metadata.yaml") && has("rootfs.img") {
             return Err(invalid(
                 "the image is a virtual machine of Incus or LXD; extract its rootfs.img, and create the server \

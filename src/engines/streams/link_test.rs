@@ -60,11 +60,11 @@ async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u
 }
 
 async fn send_test_data(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
-    let mut noise = blake3::Hasher::new().finalize_xof();
+    let mut test_data = blake3::Hasher::new().finalize_xof();
     let mut bytes = Head { kind: Kind::Data, length: CHUNK_BYTES, hash: [0; 32] }.encode();
     bytes.resize(HEAD_BYTES + CHUNK_BYTES, 0);
     for _ in 0..TEST_DATA_BYTES / CHUNK_BYTES as u64 {
-        noise.fill(bytes.split_at_mut(HEAD_BYTES).1);
+        test_data.fill(bytes.split_at_mut(HEAD_BYTES).1);
         frame::write(output, &bytes).await?;
     }
     Ok(())
