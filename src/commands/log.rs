@@ -20,7 +20,7 @@ use log_format::time::Timestamp;
 use log_format::verify::{self, LogView, Report};
 use log_format::wal::LogEntry;
 use node::witness;
-use palisade::audit::{self, Wanted};
+use palisade::audit::{self, ExportOptions};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::WantedSubject;
 use serde::Serialize;
@@ -337,7 +337,7 @@ fn export(data: &Path, class: Class, range: &Range) -> Result<(), Failure> {
             begun.map_or(LogIndex::default(), |seal| seal.last.index)
         }
     };
-    let wanted = Wanted { class, from: LogIndex::new(range.from.max(1)), until };
+    let wanted = ExportOptions { class, from: LogIndex::new(range.from.max(1)), until };
     let mut out = std::io::BufWriter::new(output::Lines);
     let exported = audit::export(&StdDisk, data, wanted, &mut out)?;
     if exported.chapters == 0 {

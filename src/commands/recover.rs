@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         match recover::accept_tail_loss(&data, others) {
             Ok(accepted) => print_cut(&accepted),
             // An earlier attempt may have cut it already.
-            Err(RecoverError::Refused(Refusal::Sound)) if arguments.force_new_cluster => {
+            Err(RecoverError::Refused(Refusal::NotDamaged)) if arguments.force_new_cluster => {
                 println!("the log is not damaged: nothing was cut off");
             }
             Err(error) => return Err(failure(error)),

@@ -215,7 +215,7 @@ impl Installation {
         provision::write_new(&new, text)?;
         owned.extend(moves.iter().map(|moved| moved.to.clone()).chain([self.keys(), new.clone()]));
         for path in owned {
-            give(&path, &owner, MAX_DEPTH)
+            chown_tree(&path, &owner, MAX_DEPTH)
                 .with_context(|| format!("change the owner of {}", path.display()))?;
         }
         rustix::fs::syncfs(File::open(&self.state)?)?;
@@ -315,11 +315,11 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
 }
 
 /// Follows no link. A folder comes after its contents, so its new owner cannot swap them meanwhile.
-fn give(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
+fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
     let found = path.symlink_metadata()?;
     if found.is_dir() {
         for entry in fs::read_dir(path)? {
-            give(&entry?.path(), owner, deeper(depth)?)?;
+            chown_tree(&entry?.path(), owner, deeper(depth)?)?;
         }
     }
     if found.uid() != owner.uid() {

@@ -62,7 +62,7 @@ pub struct Config {
     /// Where telephone systems report their own SIP messages.
     pub hep: Option<HepConfig>,
     /// What the sensor is told of this host's network.
-    pub surroundings: Surroundings,
+    pub network_hints: NetworkHints,
     /// Where packets are dropped.
     pub firewall: FirewallConfig,
     /// Where countries come from.
@@ -147,7 +147,7 @@ impl SelfTestConfig {
 
 /// What the sensor cannot know of a host's network by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Surroundings {
+pub struct NetworkHints {
     /// Networks of which no address is in use: who sends there is looking around.
     pub decoys: BTreeSet<IpNet>,
     /// Users that nobody is: who asks for one is guessing.

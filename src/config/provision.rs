@@ -351,7 +351,7 @@ impl Authority {
     }
 
     /// Creates the next authority, valid for [`VALID_YEARS`] from now.
-    pub fn succeed(&self, cluster: ClusterId, now: Timestamp) -> Result<Successor, ProvisionError> {
+    pub fn make_successor(&self, cluster: ClusterId, now: Timestamp) -> Result<Successor, ProvisionError> {
         let failed = |source| ProvisionError::Certificate { subject: authority_name(cluster), source };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster);
@@ -391,7 +391,7 @@ impl Authority {
         let failed = |source| ProvisionError::Certificate { subject: subject.clone(), source };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster.id);
-        date_back(&mut params, FIRST_AGE + VALID_YEARS * YEAR);
+        backdate(&mut params, FIRST_AGE + VALID_YEARS * YEAR);
         let certificate_pem = params.self_signed(&key).map_err(failed)?.pem();
         let key_pem = key.serialize_pem();
         Ok(Self { issuer: Issuer::new(params, key), certificate_pem, key_pem })
@@ -412,14 +412,14 @@ impl Authority {
             addresses: vec![host.address.ip(), host.console.ip()],
         };
         let mut params = host_params(&subject).map_err(failed)?;
-        date_back(&mut params, FIRST_VALID_DAYS * DAY);
+        backdate(&mut params, FIRST_VALID_DAYS * DAY);
         let certificate = params.signed_by(&key, &self.issuer).map_err(failed)?;
         Ok((certificate.pem(), key.serialize_pem()))
     }
 }
 
 /// Makes a first certificate valid from [`FIRST_AGE`] ago, for this long.
-fn date_back(params: &mut CertificateParams, lasts: Duration) {
+fn backdate(params: &mut CertificateParams, lasts: Duration) {
     params.not_before =
         rcgen::date_time_ymd(1970, 1, 1) + system::now().before(FIRST_AGE).since(Timestamp::ZERO);
     params.not_after = params.not_before + lasts;

@@ -172,8 +172,8 @@ fn text_that_is_not_toml_is_refused_with_its_line() {
 #[test]
 fn the_surroundings_are_understood_and_what_cannot_be_meant_is_refused() {
     let with = |lines: &str| GOOD.replacen("[\"eth0\"]\n", &format!("[\"eth0\"]\n{lines}\n"), 1);
-    let told = |lines: &str| parse(Path::new("palisade.toml"), &with(lines)).unwrap().surroundings;
-    assert_eq!(told(""), Surroundings::default());
+    let told = |lines: &str| parse(Path::new("palisade.toml"), &with(lines)).unwrap().network_hints;
+    assert_eq!(told(""), NetworkHints::default());
     let full = told(
         "decoys = [\"198.51.100.128/25\"]\ncanary_users = [\"9999\"]\ntls_ports = [5061, \"5071-5079\"]",
     );

@@ -27,7 +27,7 @@ use super::file::{
 };
 use super::{
     ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig, FurtherAddresses,
-    HepConfig, HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, Surroundings,
+    HepConfig, HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, NetworkHints,
     SyslogConfig, is_device, is_name,
 };
 use crate::never_block;
@@ -94,7 +94,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         console: context.console(&file.console)?,
         sensor: context.sensor(&file.sensor)?,
         hep: context.hep(&file.sensor)?,
-        surroundings: context.surroundings(&file.sensor)?,
+        network_hints: context.network_hints(&file.sensor)?,
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
         engines: file.vps.engines.as_ref().map_or_else(
@@ -378,7 +378,7 @@ impl Context<'_> {
         keys.iter().map(read).collect()
     }
 
-    fn surroundings(&self, section: &SensorSection) -> Result<Surroundings, ConfigError> {
+    fn network_hints(&self, section: &SensorSection) -> Result<NetworkHints, ConfigError> {
         if let Some(extra) = section.canary_users.get(MAX_CANARIES) {
             let reason = format!("is one too many; {MAX_CANARIES} are enough to be found");
             return Err(self.refuse("sensor.canary_users", extra.span(), reason));
@@ -389,7 +389,7 @@ impl Context<'_> {
                 return Err(self.refuse("sensor.canary_users", user.span(), reason));
             }
         }
-        Ok(Surroundings {
+        Ok(NetworkHints {
             decoys: self.networks("sensor.decoys", &section.decoys)?,
             canary_users: section.canary_users.iter().map(|user| user.get_ref().clone()).collect(),
             tcp_ports: self.ports("sensor.tcp_ports", section.tcp_ports.as_deref())?,

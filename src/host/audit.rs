@@ -15,13 +15,13 @@ mod entries;
 mod export;
 mod line;
 mod stored;
-mod survey;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod verify;
 
 pub use self::export::{Exported, export, prove};
-pub use self::line::Wanted;
+pub use self::line::ExportOptions;
 pub use self::stored::{Bookmark, StoredLog};
-pub use self::survey::Survey;
+pub use self::summary::LogSummary;
 pub use self::verify::{AuditError, Recent, Signer, Verified, verify};

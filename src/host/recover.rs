@@ -11,7 +11,7 @@
 //! others.
 
 mod alone;
-mod past;
+mod replayed;
 mod state;
 pub mod state_file;
 mod tail;
@@ -56,7 +56,7 @@ pub enum Refusal {
     },
     /// Nothing is damaged.
     #[error("the log is not damaged, so there is no loss to accept")]
-    Sound,
+    NotDamaged,
     /// The log is damaged.
     #[error(
         "the log is damaged ({0}). Start the host while it can reach another one, so that it fetches the missing entries; \
@@ -92,7 +92,7 @@ impl From<LogError> for RecoverError {
 impl From<RepairError> for RecoverError {
     fn from(error: RepairError) -> Self {
         match error {
-            RepairError::Sound => Self::Refused(Refusal::Sound),
+            RepairError::Sound => Self::Refused(Refusal::NotDamaged),
             RepairError::Recover(error) => error.into(),
             other @ (RepairError::Stale { .. }
             | RepairError::Entries { .. }

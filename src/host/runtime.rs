@@ -51,7 +51,7 @@ pub mod storage;
 mod supervisor;
 pub(crate) mod tasks;
 mod twin;
-mod urgent;
+mod priority_spawner;
 mod workers;
 
 use std::io::{self, ErrorKind};
@@ -73,7 +73,7 @@ use self::reload::Reloader;
 pub use self::sensing::coverage::no_report;
 use self::start::Host;
 use self::storage::data_dir::DataDirectory;
-use self::urgent::Urgent;
+use self::priority_spawner::PrioritySpawner;
 use self::workers::job::Job;
 pub use self::workers::worker::COMMAND as WORKER;
 use self::workers::{Workers, launcher};
@@ -106,7 +106,7 @@ pub fn run(
     sensing::sensor::check(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;
     let rights = confinement::host::rights(config, log_file);
-    let (urgent, process) = Urgent::across(|| confinement::confine("host".to_owned(), &rights))?;
+    let (priority_spawner, process) = PrioritySpawner::across(|| confinement::confine("host".to_owned(), &rights))?;
     workers.note(process);
     let tokio = start_tokio()?;
     // Caught before the start, which may take long: it would end the process.
@@ -115,7 +115,7 @@ pub fn run(
     let watchdog_feeder = WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
     supervisor::status("reading the log");
     let company = company.map(|company| tokio.spawn(company));
-    let mut host = Host::start(config, &tokio, &workers, urgent, files)?;
+    let mut host = Host::start(config, &tokio, &workers, priority_spawner, files)?;
     company.inspect(tokio::task::JoinHandle::abort);
     let scheme = match config.console.security {
         ConsoleSecurity::PlainOnLoopback => "http",

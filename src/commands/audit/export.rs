@@ -14,7 +14,7 @@ use cli::{Failure, Host, ask, block_on, checked};
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::LogView;
-use palisade::audit::{self, StoredLog, Survey};
+use palisade::audit::{self, StoredLog, LogSummary};
 use projections::audit::{Index, Log, kept_since};
 
 use super::search::Search;
@@ -95,7 +95,7 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let view =
         LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(&StdDisk, data, &view)?;
-    let survey = Survey::of(&log)?;
+    let survey = LogSummary::of(&log)?;
     let mut query = arguments.search.query(LogIndex::new(arguments.from));
     query.keep_since(kept_since(survey.days, now()));
     query.filter.recovered_at = survey.recovered_at;

@@ -98,8 +98,8 @@ fn minimal_with(section: &str, line: &str) -> String {
 fn effective(text: &str) -> Config {
     let mut config = config::parse(Path::new("palisade.toml"), text).unwrap();
     let policy = Policy::default();
-    config.surroundings.tcp_ports.get_or_insert(policy.sip_tcp_ports);
-    config.surroundings.websocket_ports.get_or_insert(policy.websocket_ports);
-    config.surroundings.tls_ports.get_or_insert(policy.tls_ports);
+    config.network_hints.tcp_ports.get_or_insert(policy.sip_tcp_ports);
+    config.network_hints.websocket_ports.get_or_insert(policy.websocket_ports);
+    config.network_hints.tls_ports.get_or_insert(policy.tls_ports);
     config
 }

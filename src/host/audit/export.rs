@@ -14,9 +14,9 @@ use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
 use projections::audit::{Log, Query, Record, Span, Values};
 
-use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name};
+use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, ExportOptions, class_name};
 use super::stored::{StoredLog, EventFilter};
-use super::survey::Survey;
+use super::summary::LogSummary;
 
 /// The totals of an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -33,13 +33,13 @@ pub struct Exported {
 pub fn export<D: Disk + Clone>(
     disk: &D,
     data: &Path,
-    wanted: Wanted,
+    wanted: ExportOptions,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
     let view = LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(disk, data, &view)?;
-    let survey = Survey::of(&log)?;
-    let mut file = File::new(&log, &survey, wanted, Audience::Administrator, out);
+    let summary = LogSummary::of(&log)?;
+    let mut file = File::new(&log, &summary, wanted, Audience::Administrator, out);
     file.chapters(ONE_CLASS, |file, seal| file.class(ChapterReader::open(disk, data, seal)?))?;
     file.end()
 }
@@ -48,12 +48,12 @@ pub fn export<D: Disk + Clone>(
 /// what is not sealed yet.
 pub fn prove<D: Disk>(
     log: &StoredLog<'_, D>,
-    survey: &Survey,
+    summary: &LogSummary,
     query: &Query,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
     let wanted = range(log, query);
-    let mut file = File::new(log, survey, wanted, query.filter.audience, out);
+    let mut file = File::new(log, summary, wanted, query.filter.audience, out);
     let mut values = wanted.first_values();
     file.chapters(WITH_RECORDS, |file, seal| file.records(&Span::of(seal), &mut values))?;
     let sealed = file.totals.sealed;
@@ -65,7 +65,7 @@ pub fn prove<D: Disk>(
     for span in Span::all(log, wanted.from.max(sealed.next()), wanted.until) {
         file.records(&span, &mut values)?;
     }
-    let key = log.key().filter(|key| survey.keys.values().any(|announced| *announced == key.public()));
+    let key = log.key().filter(|key| summary.keys.values().any(|announced| *announced == key.public()));
     let hash = file.digest.hash();
     let (key, signature) = key.map(|key| (hex(&key.public()), hex(&key.sign(&hash)))).unzip();
     file.line(&Line::Digest { sha256: hex(&hash), key, signature })?;
@@ -73,7 +73,7 @@ pub fn prove<D: Disk>(
 }
 
 /// Turns a query's times into entries at the ends of chapters.
-fn range(log: &impl Log, query: &Query) -> Wanted {
+fn range(log: &impl Log, query: &Query) -> ExportOptions {
     let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
     let over = end(seals.clone().take_while(|seal| seal.last_accepted < query.filter.since).last());
@@ -84,13 +84,13 @@ fn range(log: &impl Log, query: &Query) -> Wanted {
         }
         Some(_) | None => log.last(),
     };
-    Wanted { class: Class::Audit, from: query.from.max(over.next()), until: query.upto.min(until) }
+    ExportOptions { class: Class::Audit, from: query.from.max(over.next()), until: query.upto.min(until) }
 }
 
 struct File<'a, D: Disk, W> {
     log: &'a StoredLog<'a, D>,
-    survey: &'a Survey,
-    wanted: Wanted,
+    summary: &'a LogSummary,
+    wanted: ExportOptions,
     audience: Audience,
     out: W,
     digest: LineDigest,
@@ -100,12 +100,12 @@ struct File<'a, D: Disk, W> {
 impl<'a, D: Disk, W: Write> File<'a, D, W> {
     fn new(
         log: &'a StoredLog<'a, D>,
-        survey: &'a Survey,
-        wanted: Wanted,
+        summary: &'a LogSummary,
+        wanted: ExportOptions,
         audience: Audience,
         out: W,
     ) -> Self {
-        Self { log, survey, wanted, audience, out, digest: LineDigest::new(), totals: Exported::default() }
+        Self { log, summary, wanted, audience, out, digest: LineDigest::new(), totals: Exported::default() }
     }
 
     /// Writes the first line and all seals; `fill` writes the contents of a wanted chapter.
@@ -114,7 +114,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         format: u32,
         mut fill: impl FnMut(&mut Self, &Seal) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let Self { log, survey, wanted, .. } = *self;
+        let Self { log, summary, wanted, .. } = *self;
         let (cluster, class) = (log.cluster.to_string(), class_name(wanted.class).to_owned());
         self.line(&Line::Export {
             format,
@@ -131,7 +131,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
             if wanted.touches(seal) {
                 fill(self, seal)?;
             }
-            survey.witnesses.get(&seal.chapter).into_iter().flatten().try_for_each(|line| self.line(line))?;
+            summary.witnesses.get(&seal.chapter).into_iter().flatten().try_for_each(|line| self.line(line))?;
         }
         Ok(())
     }
@@ -164,7 +164,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events, and each entry's record behind them.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each((span, EventFilter::Lasting), |split, (index, mut envelope)| {
+        log.each((span, EventFilter::Permanent), |split, (index, mut envelope)| {
             let lines = EventLine::all(split, self.audience, |_| true)?;
             for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
                 match line {
@@ -174,7 +174,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
             }
             self.audience.hide(&mut envelope);
             values.note(index, &envelope);
-            let record = Record::of(index, &envelope, values, &self.survey.hosts);
+            let record = Record::of(index, &envelope, values, &self.summary.hosts);
             record.map_or(Ok(()), |record| self.line(&Line::record(&record, self.totals.sealed)))
         })
     }

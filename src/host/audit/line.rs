@@ -105,7 +105,7 @@ pub(super) struct EventLine {
 
 /// What to export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ExportOptions {
     /// Events of this class.
     pub class: Class,
     /// From the chapter with this entry on.
@@ -114,7 +114,7 @@ pub struct Wanted {
     pub until: LogIndex,
 }
 
-impl Wanted {
+impl ExportOptions {
     pub(super) fn touches(&self, seal: &Seal) -> bool {
         self.from <= seal.last.index && seal.first.index <= self.until
     }

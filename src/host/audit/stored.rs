@@ -23,7 +23,7 @@ const WITNESS_KEY: &str = "tls/witness.key";
 #[derive(Clone, Copy)]
 pub(super) enum EventFilter {
     /// All that never expire: what an export proves.
-    Lasting,
+    Permanent,
     /// Those of them that are of such a kind.
     Kinds(fn(Kind) -> bool),
     /// What records are made of, automatic blocks included.
@@ -32,11 +32,11 @@ pub(super) enum EventFilter {
 
 impl EventFilter {
     fn covers(self, event: &EventPart<'_>) -> bool {
-        let is_lasting = event.class != Class::Attack;
+        let is_permanent = event.class != Class::Attack;
         match (self, event.kind()) {
-            (Self::Lasting, _) | (_, None) => is_lasting,
-            (Self::Kinds(is_wanted), Some(kind)) => is_lasting && is_wanted(kind),
-            (Self::Records, Some(kind)) => !kind.is_routine() && (is_lasting || is_of_block(kind)),
+            (Self::Permanent, _) | (_, None) => is_permanent,
+            (Self::Kinds(is_wanted), Some(kind)) => is_permanent && is_wanted(kind),
+            (Self::Records, Some(kind)) => !kind.is_routine() && (is_permanent || is_of_block(kind)),
         }
     }
 }
@@ -120,7 +120,7 @@ impl<D: Disk> StoredLog<'_, D> {
     }
 
     /// The entries of a span, with only their events that never expire.
-    pub fn lasting(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
+    pub fn permanent(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
         self.each((span, EventFilter::Kinds(|_| true)), |_, (index, mut envelope)| {
             envelope.events.retain(|recorded| !matches!(recorded.event, log_format::event::Event::Erased(_)));
@@ -140,7 +140,7 @@ impl<D: Disk> StoredLog<'_, D> {
             for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
                 payload.take_if(|_| !event_filter.covers(event));
             }
-            let proves_erased = matches!(event_filter, EventFilter::Lasting) && !split.subtrees.is_empty();
+            let proves_erased = matches!(event_filter, EventFilter::Permanent) && !split.subtrees.is_empty();
             if split.payloads.iter().all(Option::is_none) && !proves_erased {
                 return Ok(());
             }
@@ -155,7 +155,7 @@ impl<D: Disk> StoredLog<'_, D> {
                 None => {
                     let open = match event_filter {
                         EventFilter::Records => ChapterReader::open,
-                        EventFilter::Lasting | EventFilter::Kinds(_) => ChapterReader::open_without_attacks,
+                        EventFilter::Permanent | EventFilter::Kinds(_) => ChapterReader::open_without_attacks,
                     };
                     Bookmark { reader: open(self.disk, self.data, seal)?, next: seal.first.index }
                 }

@@ -126,7 +126,7 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
 
 fn exported(disk: &MemoryDisk, class: Class, from: u64) -> Vec<u8> {
     let mut file = Vec::new();
-    let wanted = Wanted { class, from: LogIndex::new(from), until: LogIndex::new(u64::MAX) };
+    let wanted = ExportOptions { class, from: LogIndex::new(from), until: LogIndex::new(u64::MAX) };
     export(disk, Path::new(DATA), wanted, &mut file).unwrap();
     file
 }

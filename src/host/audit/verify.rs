@@ -15,7 +15,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::entries::Entries;
-use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, Wanted, class_name, unhex};
+use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, ExportOptions, class_name, unhex};
 
 /// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
 const MAX_LINE: u64 = 8 << 20;
@@ -154,7 +154,7 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
 
 struct Reader<'a> {
     check: CheckSignature<'a>,
-    wanted: Option<Wanted>,
+    wanted: Option<ExportOptions>,
     seal: Option<Seal>,
     /// The chapter's hash tree of each class that the file has.
     trees: BTreeMap<Class, Tree>,
@@ -247,7 +247,7 @@ impl<'a> Reader<'a> {
             .into_iter()
             .find(|known| class_name(*known) == class)
             .ok_or("the class is unknown")?;
-        let wanted = Wanted { class: class_found, from, until };
+        let wanted = ExportOptions { class: class_found, from, until };
         self.trees.insert(class_found, Tree::default());
         match (format, class_found) {
             (ONE_CLASS, _) => {}

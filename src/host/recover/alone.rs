@@ -40,7 +40,7 @@ use log_format::wal::{
 use node::{SealOrder, panic_open, seal};
 use plumbing::whole_file::{self, Draft};
 
-use super::past::{self, Past};
+use super::replayed::{self, ReplayedLog};
 use super::{RecoverError, Refusal, beside};
 use crate::runtime::storage::data_dir::{DataDirectory, INCARNATION, METRICS_TOKEN};
 use crate::shared_files;
@@ -112,21 +112,21 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let identity =
         |config: &Config| WalIdentity { cluster: config.cluster.id, host: config.host, incarnation };
     // Holds the directory's lock until the new configuration is in place.
-    let (wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity(&config)))?;
-    let past = Past::fold(&config.data, &wal.reader())?;
+    let (wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity(&config)))?;
+    let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
     let making = beside(&config.data, MAKING);
     remove(&making)?;
     let host = config.host;
-    if !past.members.voters.contains(&host) && !past.members.learners.contains(&host) {
+    if !replayed.members.voters.contains(&host) && !replayed.members.learners.contains(&host) {
         return Err(Refusal::Removed(host).into());
     }
-    let making_of = Making {
+    let new_directory = NewDataDirectory {
         data: &making,
         old: &config.data,
         identity: (identity(&config), identity(&new)),
-        past: &past,
+        replayed: &replayed,
     };
-    let (written, removed) = making_of.make(&wal, &found)?;
+    let (written, removed) = new_directory.make(&wal, &found)?;
     fs::rename(&making, &new.data).with_context(|| format!("make {}", new.data.display()))?;
     sync_parent(&new.data)?;
     make_identity(&new)?;
@@ -139,7 +139,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
         kept: found.last.index,
         committed: found.hard_state.commit,
         written,
-        attacks_lost_upto: past.attacks_lost_upto,
+        attacks_lost_upto: replayed.attacks_lost_upto,
         removed,
         data: new.data,
         old_data: config.data,
@@ -162,29 +162,29 @@ fn text_for(old: &Config, text: &str, cluster: ClusterId, mark: &str) -> anyhow:
 }
 
 /// A new data directory that is not finished yet.
-struct Making<'a> {
+struct NewDataDirectory<'a> {
     data: &'a Path,
     old: &'a Path,
     /// The old identity and the new one.
     identity: (WalIdentity, WalIdentity),
-    past: &'a Past,
+    replayed: &'a ReplayedLog,
 }
 
-impl Making<'_> {
+impl NewDataDirectory<'_> {
     fn make(&self, old: &Wal<StdDisk>, found: &Recovered) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
         StdDisk.create_dir(self.data)?;
         self.link_chapters(found.last.index)?;
         self.link_states(found.last.index)?;
         let (_, founders) = wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
-        let mut wal = Wal::create(Arc::new(StdDisk), self.data, past::setup(self.identity.1), founders)?;
+        let mut wal = Wal::create(Arc::new(StdDisk), self.data, replayed::setup(self.identity.1), founders)?;
         self.leave_to_chapters(&mut wal, found)?;
         // A chapter that was cut and not sealed yet is sealed from its entries.
-        let cut = self.past.model.chapters().last_cut().map_or(LogIndex::default(), |(_, last)| last);
+        let cut = self.replayed.model.chapters().last_cut().map_or(LogIndex::default(), |(_, last)| last);
         copy_entries(old, &mut wal, (found, cut))?;
         self.seal_what_is_cut(&wal)?;
         self.leave_to_chapters(&mut wal, found)?;
         copy_entries(old, &mut wal, (found, found.last.index))?;
-        let said = self.write_down(&mut wal, found)?;
+        let said = self.append_recovery(&mut wal, found)?;
         self.save_older_state(&wal)?;
         drop(wal);
         self.copy_spool()?;
@@ -199,8 +199,8 @@ impl Making<'_> {
     /// The hosts that are removed.
     fn others(&self) -> Vec<HostId> {
         let host = self.identity.0.host;
-        let ConfState { voters, learners } = &self.past.members;
-        let members = self.past.model.members().map(|member| member.host);
+        let ConfState { voters, learners } = &self.replayed.members;
+        let members = self.replayed.model.members().map(|member| member.host);
         let mut others: Vec<HostId> = voters.iter().chain(learners).copied().chain(members).collect();
         others.retain(|other| *other != host);
         others.sort_unstable();
@@ -239,11 +239,11 @@ impl Making<'_> {
     /// Saves the state of the past from which the fold had to begin. A start would not take it: the
     /// newest seal still names other voters.
     fn save_older_state(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
-        let Some(upto) = self.past.attacks_lost_upto else { return Ok(()) };
+        let Some(upto) = self.replayed.attacks_lost_upto else { return Ok(()) };
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
         let older = node::state::newest_of_the_past(&history, upto);
-        let (header, past) = older.context("the state of the past cannot be read again")?;
-        node::state::go_on_from(&history, &header, &past)
+        let (header, replayed) = older.context("the state of the past cannot be read again")?;
+        node::state::go_on_from(&history, &header, &replayed)
     }
 
     /// Links files that the log names, because no other host has them any more.
@@ -267,7 +267,7 @@ impl Making<'_> {
             let previous = seals.pop();
             let chapter = ChapterNumber::new(previous.as_ref().map_or(0, |seal| seal.chapter.get()) + 1);
             let first = previous.as_ref().map_or(LogIndex::default(), |seal| seal.last.index).next();
-            let Some(cut) = self.past.model.chapters().get(chapter) else {
+            let Some(cut) = self.replayed.model.chapters().get(chapter) else {
                 return Ok(());
             };
             let order = SealOrder { chapter, first, last: cut.last, previous };
@@ -287,23 +287,23 @@ impl Making<'_> {
 
     /// Appends the record of the recovery and each change of members, so that a replay has the same
     /// members.
-    fn write_down(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
+    fn append_recovery(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
         let (WalIdentity { cluster, host, .. }, last) = (self.identity.0, found.last.index);
         let term = Term::new(found.hard_state.term.max(found.last.term).get().saturating_add(1));
         let others = self.others();
         let mut members: Vec<HostId> = others.iter().copied().chain([host]).collect();
         members.sort_unstable();
-        let by = past::operator();
+        let by = replayed::operator();
         let forced = ClusterForced { host, previous: cluster, members, last, by: by.clone() };
-        let removed = self.past.model.members().map(|member| member.host).filter(|other| *other != host);
+        let removed = self.replayed.model.members().map(|member| member.host).filter(|other| *other != host);
         let removed =
             removed.map(|host| Event::Host(HostEvent::Removed(HostRemoved { host, by: by.clone() })));
         let order = Event::Membership(MembershipEvent::ClusterForced(forced));
         let events = std::iter::once(order).chain(removed).collect();
         let first = LogPosition { term, index: last.next() };
-        let mut entries = vec![past::entry((first, host), self.past.model.last_accepted_at(), events)?];
+        let mut entries = vec![replayed::entry((first, host), self.replayed.model.last_accepted_at(), events)?];
         let conf_state = self.change_members((host, term), &mut entries)?;
-        past::commit(wal, (host, term), &entries, Some(&conf_state))
+        replayed::commit(wal, (host, term), &entries, Some(&conf_state))
     }
 
     fn change_members(
@@ -311,7 +311,7 @@ impl Making<'_> {
         (host, term): (HostId, Term),
         entries: &mut Vec<LogEntry>,
     ) -> anyhow::Result<ConfState> {
-        let mut members = self.past.members.clone();
+        let mut members = self.replayed.members.clone();
         let promoted = members.learners.contains(&host).then_some(Change::Promote(host));
         let leave = members.voters.iter().chain(&members.learners).filter(|other| **other != host);
         let changes: Vec<Change> =
@@ -338,11 +338,11 @@ impl Making<'_> {
         let open = |data, identity| {
             let given_upto = OriginSequence::default();
             let (options, limits) = (SpoolOptions::default(), SpaceLimits::NONE);
-            let setup = SpoolSetup { identity, options, given_upto, limits, stamps: past::stamps() };
+            let setup = SpoolSetup { identity, options, given_upto, limits, stamps: replayed::stamps() };
             Spool::open(Arc::new(StdDisk), data, setup).map(|(spool, _)| spool)
         };
         let (old, mut new) = (open(self.old, before)?, open(self.data, after)?);
-        let taken = self.past.model.acknowledged(before.host, before.incarnation);
+        let taken = self.replayed.model.acknowledged(before.host, before.incarnation);
         let mut records: Vec<SpoolRecord> = Vec::new();
         for item in old.pending(taken.next()) {
             match item? {

@@ -18,7 +18,7 @@ use projections::decide::Model;
 use projections::plan::state::{self, NotRestorable};
 
 use super::alone::give_to_host;
-use super::past::{self, Past};
+use super::replayed::{self, ReplayedLog};
 use super::state_file::State;
 use super::{RecoverError, Refusal};
 use crate::runtime::secrets;
@@ -54,8 +54,8 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
     let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
     let (host, cluster) = (config.host, config.cluster.id);
     let identity = WalIdentity { cluster, host, incarnation };
-    let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, past::setup(identity))?;
-    let Past { mut model, members, .. } = Past::fold(&config.data, &wal.reader())?;
+    let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
+    let ReplayedLog { mut model, members, .. } = ReplayedLog::fold(&config.data, &wal.reader())?;
     check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
     let left_out = adapt_to_host(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
@@ -71,7 +71,7 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         append(&mut wal, &mut model, (host, term), entries)?;
     }
     let mut entries = state::entries(others, model.next_accepted_at(system::now()));
-    let event = StateRestored { previous, saved_at, by: past::operator() }.into();
+    let event = StateRestored { previous, saved_at, by: replayed::operator() }.into();
     let last = entries.last().map_or(model.last_accepted_at(), |(at, _)| *at);
     let at = last.after(Duration::from_nanos(1));
     entries.push((at, vec![Recorded { observed_at: system::now(), salt: Salt::default(), event }]));
@@ -96,13 +96,13 @@ fn append(
     while let Some((accepted_at, events)) = entries.next() {
         index = index.next();
         let events = with_salts(&events, model.level())?;
-        let envelope = Envelope { accepted_at, ..past::envelope(host, accepted_at, events)? };
+        let envelope = Envelope { accepted_at, ..replayed::envelope(host, accepted_at, events)? };
         model.evolve(index, &envelope);
-        let entry = past::entry_of(LogPosition { term, index }, &envelope)?;
+        let entry = replayed::entry_of(LogPosition { term, index }, &envelope)?;
         bytes += entry.data.len();
         batch.push(entry);
         if BYTES_AT_ONCE <= bytes || entries.peek().is_none() {
-            past::commit(wal, (host, term), &batch, None)?;
+            replayed::commit(wal, (host, term), &batch, None)?;
             batch.clear();
             bytes = 0;
         }

@@ -20,7 +20,7 @@ use log_format::repair::{self, RepairError, TailLoss};
 use log_format::verify::LogView;
 use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 
-use super::{RecoverError, Refusal, past};
+use super::{RecoverError, Refusal, replayed};
 use crate::checkpoints;
 
 /// File in the data directory from before the cut until the log has its record.
@@ -67,7 +67,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
     }
     refuse_running(data)?;
     if !must_finish(data) && repair::find(&StdDisk, data, &identity).is_ok_and(|order| order.is_none()) {
-        return Err(Refusal::Sound.into());
+        return Err(Refusal::NotDamaged.into());
     }
     set_mark(data)?;
     checkpoints::remove(data).context("remove the checkpoints, which may hold what is cut off")?;
@@ -80,32 +80,32 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         Some(loss) => loss.bytes,
         None => cut_before(data)?,
     };
-    let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, past::setup(identity))?;
+    let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
     let (kept, host) = (found.last.index, identity.host);
     for header in node::state::headers((&StdDisk, data)).into_iter().filter(|header| kept < header.last) {
         log_format::state::remove(&StdDisk, data, header.name)?;
     }
-    let event = TailLossAccepted { host, last: kept, bytes, by: past::operator() };
-    let written = write_down(&mut wal, data, (host, found.hard_state.term.max(found.last.term)), event)?;
+    let event = TailLossAccepted { host, last: kept, bytes, by: replayed::operator() };
+    let written = append_recovery(&mut wal, data, (host, found.hard_state.term.max(found.last.term)), event)?;
     drop(wal);
     fs::remove_file(data.join(MARK)).context("remove the mark of the recovery")?;
     StdDisk.sync_dir(data)?;
     Ok(Accepted { identity, loss, kept, written })
 }
 
-fn write_down(
+fn append_recovery(
     wal: &mut Wal<StdDisk>,
     data: &Path,
     (host, term): (HostId, Term),
     event: TailLossAccepted,
 ) -> anyhow::Result<LogIndex> {
-    let after = past::last_accepted(data, &wal.reader())?;
+    let after = replayed::last_accepted(data, &wal.reader())?;
     // A log without a committed entry has no term yet.
     let term = term.max(Term::new(1));
     let at = LogPosition { term, index: event.last.next() };
     let events = vec![Event::Membership(MembershipEvent::TailLossAccepted(event))];
-    let entry = past::entry((at, host), after, events)?;
-    past::commit(wal, (host, term), &[entry], None)
+    let entry = replayed::entry((at, host), after, events)?;
+    replayed::commit(wal, (host, term), &[entry], None)
 }
 
 /// Tests the log's lock before anything is changed. Each step then takes it again.

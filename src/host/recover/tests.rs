@@ -50,7 +50,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let after = log_lines(&new.data);
     assert_eq!(after[..before.len()], before);
     assert!(after[before.len()].contains("ClusterForced"), "{}", after[before.len()]);
-    let (wal, found) = Wal::open(Arc::new(StdDisk), &new.data, past::setup(identity(&new))).unwrap();
+    let (wal, found) = Wal::open(Arc::new(StdDisk), &new.data, replayed::setup(identity(&new))).unwrap();
     assert_eq!(found.conf_state, ConfState::new([HostId::new(2)], []));
     assert_eq!(found.hard_state.commit, found.last.index);
     assert_eq!(wal.reader().base().index, LogIndex::new(5), "new hosts fetch the old cluster's chapters");
@@ -147,7 +147,7 @@ impl Drop for Stopped {
 
 fn fill(config: &Config) {
     let (host, data) = (config.host, &config.data);
-    let setup = past::setup(identity(config));
+    let setup = replayed::setup(identity(config));
     let mut wal = Wal::create(Arc::new(StdDisk), data, setup, config.cluster.first_members()).unwrap();
     let mut after = log_format::time::Timestamp::ZERO;
     for index in 1..=LAST {
@@ -161,7 +161,7 @@ fn fill(config: &Config) {
             _ => Event::Host(HostEvent::Active(HostActive { host })),
         };
         let at = LogPosition { term: Term::new(1), index: LogIndex::new(index) };
-        let entry = past::entry((at, host), after, vec![event]).unwrap();
+        let entry = replayed::entry((at, host), after, vec![event]).unwrap();
         after = verify::decode(&entry).unwrap().unwrap().accepted_at;
         append(&mut wal, entry, index);
         if index == 2 {

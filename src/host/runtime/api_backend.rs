@@ -39,7 +39,7 @@ use super::state::{CheckpointStatus, EndedRebuild, naming};
 use super::storage::checkpoints;
 use super::storage::history::HistoryCache;
 use super::storage::log_search::LogSearch;
-use super::tasks::geoip::Examiner;
+use super::tasks::geoip::DatabaseValidator;
 use super::workers::Workers;
 use crate::exemptions::exemption_of;
 
@@ -51,7 +51,7 @@ pub(crate) struct ApiBackend {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) checkpoints: checkpoints::CheckpointHandle,
     pub(crate) enrolment: Arc<EnrolmentService>,
-    pub(crate) geo: Examiner,
+    pub(crate) geo: DatabaseValidator,
     pub(crate) license_server: LicenseServer,
     /// Folds the log up to an earlier moment.
     pub(crate) past: HistoryCache,
@@ -62,7 +62,7 @@ pub(crate) struct ApiBackend {
     pub(crate) survey: Arc<Survey>,
     pub(crate) workers: Arc<Workers>,
     pub(crate) vault: Vault,
-    pub(crate) post: Arc<Notifier>,
+    pub(crate) notifier: Arc<Notifier>,
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) health: Arc<HealthReports>,
     pub(crate) metrics: Arc<MetricsReports>,
@@ -214,7 +214,7 @@ impl Reads for ApiBackend {
             let progress = tokio::time::timeout(HASH_WITHIN, progress).await.ok()?.ok()?;
             let cluster = self.cluster();
             let lag = cluster.commit.get().saturating_sub(cluster.applied.get());
-            let frame = self.host.state.frame.lock().unwrap_or_else(PoisonError::into_inner);
+            let frame = self.host.state.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner);
             let places = progress.into_iter().zip(frame.saved);
             Some(places.map(|(progress, saved)| projection_view(progress, saved, lag, &frame)).collect())
         }
@@ -222,7 +222,7 @@ impl Reads for ApiBackend {
     }
 
     fn diverged(&self) -> Vec<String> {
-        let frame = self.host.state.frame.lock().unwrap_or_else(PoisonError::into_inner);
+        let frame = self.host.state.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner);
         frame.diverged.keys().cloned().collect()
     }
 

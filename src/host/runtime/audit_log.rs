@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
 
 use super::handle::HostHandle;
-use crate::audit::{self, Bookmark, StoredLog, Survey};
+use crate::audit::{self, Bookmark, StoredLog, LogSummary};
 
 /// Proofs that are written at once; each reads the whole log on one core.
 const PROOFS: usize = 2;
@@ -72,7 +72,7 @@ impl AuditLog for AuditReader {
         let (own, (sender, chunks)) = (self.clone(), mpsc::channel(1));
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
-            let written = own.log().and_then(|log| audit::prove(&log, &Survey::of(&log)?, &query, &mut out));
+            let written = own.log().and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
             drop((out, permit));
             if let Some(error) = written.err().filter(|_| !sender.is_closed()) {
                 let _ = sender.blocking_send(Err(unreadable(error))); // The client may have left.

@@ -203,15 +203,15 @@ impl Driver {
                 shared.members.send_replace(members);
             }
             Output::Trust(trust) => drop(shared.trust.send_replace(trust)),
-            Output::Seal(order) => self.sinks.chapters.give(ChapterJob::Seal(Box::new(order))),
-            Output::Count(order) => self.sinks.chapters.give(ChapterJob::Count(order)),
+            Output::Seal(order) => self.sinks.chapters.submit(ChapterJob::Seal(Box::new(order))),
+            Output::Count(order) => self.sinks.chapters.submit(ChapterJob::Count(order)),
             Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
                 self.sinks.spool.leave_behind();
-                self.sinks.chapters.give(ChapterJob::Erase(order));
+                self.sinks.chapters.submit(ChapterJob::Erase(order));
             }
-            Output::Fetch(order) => self.sinks.chapters.give(ChapterJob::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.sinks.chapters.give(ChapterJob::Chore(housekeeping)),
+            Output::Fetch(order) => self.sinks.chapters.submit(ChapterJob::Fetch(order)),
+            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterJob::Chore(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.sinks.writer.leave_behind(erased);

@@ -30,7 +30,7 @@ pub(crate) enum Message {
 
 /// Why an input was not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NotTaken {
+pub(crate) enum InboxError {
     /// The inbox is full.
     Full,
     /// The driver has ended.
@@ -79,15 +79,15 @@ impl Inbox {
     }
 
     /// Adds an input without waiting.
-    pub(crate) fn offer(&self, input: Input) -> Result<(), NotTaken> {
+    pub(crate) fn offer(&self, input: Input) -> Result<(), InboxError> {
         let queue = self.0.lock();
         if queue.is_closed {
-            return Err(NotTaken::Gone);
+            return Err(InboxError::Gone);
         }
         let is_observation = matches!(input, Input::Observe(_));
         let capacity = if is_observation { CAPACITY_FOR_OBSERVATIONS } else { CAPACITY };
         if capacity <= queue.messages.len() {
-            return Err(NotTaken::Full);
+            return Err(InboxError::Full);
         }
         self.0.put(queue, Message::Input(input));
         Ok(())
@@ -105,7 +105,7 @@ impl Inbox {
     pub(crate) fn wake(&self) {
         let mut queue = self.0.lock();
         queue.is_woken = true;
-        self.0.rouse(queue);
+        self.0.wake_receiver(queue);
     }
 
     /// Ends the driver after all earlier messages.
@@ -177,11 +177,11 @@ impl Shared {
             queue.commands == Commands::Wait && matches!(message, Message::Input(Input::Submit { .. }));
         queue.messages.push_back(message);
         if !waits {
-            self.rouse(queue);
+            self.wake_receiver(queue);
         }
     }
 
-    fn rouse(&self, mut queue: MutexGuard<'_, Queue>) {
+    fn wake_receiver(&self, mut queue: MutexGuard<'_, Queue>) {
         let sleeps = std::mem::take(&mut queue.is_awaited);
         drop(queue);
         if sleeps {
@@ -227,7 +227,7 @@ mod tests {
         for _ in 0..CAPACITY {
             inbox.offer(Input::Tick).unwrap();
         }
-        assert_eq!(inbox.offer(Input::Tick), Err(NotTaken::Full));
+        assert_eq!(inbox.offer(Input::Tick), Err(InboxError::Full));
         let mut peer = inbox.deliver(event());
         assert!(peer.as_mut().now_or_never().is_none());
         assert_eq!(receiver.take(Duration::MAX, Commands::Wake, 1).len(), 1);
@@ -273,6 +273,6 @@ mod tests {
         assert!(peer.as_mut().now_or_never().is_none());
         drop(receiver);
         assert!(peer.now_or_never().is_some());
-        assert_eq!(inbox.offer(Input::Tick), Err(NotTaken::Gone));
+        assert_eq!(inbox.offer(Input::Tick), Err(InboxError::Gone));
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use actuators::firewall;
 use api::ports::{DeviceView, ListenerProtocol, MachineView, SipListener};
-use config::{Config, SensorConfig, Surroundings};
+use config::{Config, SensorConfig, NetworkHints};
 use log_format::event::{PortRange, Protocol};
 use plumbing::proc;
 
@@ -45,7 +45,7 @@ impl Machine {
             SensorConfig::Devices(devices) => devices.clone(),
             SensorConfig::Playback(_) | SensorConfig::Off => Vec::new(),
         };
-        let Surroundings { tcp_ports, websocket_ports, tls_ports, .. } = &config.surroundings;
+        let NetworkHints { tcp_ports, websocket_ports, tls_ports, .. } = &config.network_hints;
         let configured = [tcp_ports, websocket_ports, tls_ports].into_iter().flatten().flatten();
         Self { watched, ports: configured.copied().chain([USUAL_PORTS]).collect() }
     }

@@ -210,7 +210,7 @@ fn fold_and_save(
     folded: &mut Folded,
     origin: Origin,
     clocks: &Clocks,
-) -> anyhow::Result<fold::Seen> {
+) -> anyhow::Result<fold::FoldSummary> {
     let (from, now) = (folded.applied(), || clocks.now().monotonic);
     tracing::info!(saved = %from, %commit, "folding the log from its checkpoint or saved state");
     let (mut progress, mut next_report, mut save_at) =

@@ -96,7 +96,7 @@ use super::tasks::country_blocks::CountryBlocks;
 use super::tasks::earlier_choices::EarlierChoices;
 use super::tasks::feed_downloads::FeedDownloadTask;
 use super::tasks::feeds::FeedTask;
-use super::tasks::geoip::{Examiner, GeoIpTask};
+use super::tasks::geoip::{DatabaseValidator, GeoIpTask};
 use super::tasks::host_status::StatusReporter;
 use super::tasks::log_maintenance::LogMaintenance;
 use super::tasks::members::MemberList;
@@ -107,7 +107,7 @@ use super::tasks::syslog::Syslog;
 use super::tasks::time_zone::DefaultTimeZone;
 use super::tasks::url_sealing::UrlSealingTask;
 use super::tasks::versions::VersionReporter;
-use super::urgent::Urgent;
+use super::priority_spawner::PrioritySpawner;
 use super::workers::Workers;
 use super::{api_server, twin};
 use crate::exemptions::networks;
@@ -139,7 +139,7 @@ impl Host {
         config: &Config,
         tokio: &Runtime,
         workers: &Arc<Workers>,
-        urgent: Urgent,
+        priority_spawner: PrioritySpawner,
         files: api::ConsoleFiles,
     ) -> anyhow::Result<Self> {
         let clocks = Clocks::start();
@@ -159,7 +159,7 @@ impl Host {
             log: wal.reader(),
             clocks,
         });
-        let startup = Startup { config, tokio, host: &host, workers, urgent };
+        let startup = Startup { config, tokio, host: &host, workers, priority_spawner };
         let Listeners { peers, console, reports } = Listeners::bind(config)?;
         let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
         let (firewall_handle, exemptions) = (firewall.firewall_handle.clone(), firewall.exemptions.clone());
@@ -213,7 +213,7 @@ struct Startup<'a> {
     tokio: &'a Runtime,
     host: &'a Arc<HostHandle>,
     workers: &'a Arc<Workers>,
-    urgent: Urgent,
+    priority_spawner: PrioritySpawner,
 }
 
 /// The firewall, for the services that use it.
@@ -233,7 +233,7 @@ struct HostServices {
     geo: Geo,
     selftest: Arc<SelfTest>,
     vault: Vault,
-    post: Arc<Notifier>,
+    notifier: Arc<Notifier>,
     engines: Arc<EngineHost>,
     health: Arc<HealthReports>,
     metrics: Arc<MetricsReports>,
@@ -253,12 +253,12 @@ impl Startup<'_> {
         let setup = worker::Setup {
             workers: Arc::clone(self.workers),
             layout,
-            connection_ports: connection_ports(&self.config.surroundings),
+            connection_ports: connection_ports(&self.config.network_hints),
             never_block: networks(&exemptions.now([])),
         };
         let block_feed = BlockFeed::default();
         let started =
-            worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.urgent);
+            worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.priority_spawner);
         let (firewall_handle, status, thread) = started.context("start the firewall's thread")?;
         Ok((Firewall { firewall_handle, status, decided, block_feed, exemptions }, thread))
     }
@@ -280,7 +280,7 @@ impl Startup<'_> {
             health: Arc::new(HealthReports::new(host(), geo.clone())),
             geo,
             metrics: Arc::new(MetricsReports::new(self.config, host())),
-            post: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
+            notifier: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
             engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
             vault,
         }
@@ -347,7 +347,7 @@ impl Startup<'_> {
             host: host(),
             checkpoints,
             enrolment: Arc::clone(&services.enrolment),
-            geo: Examiner {
+            geo: DatabaseValidator {
                 geo: services.geo.clone(),
                 files: Arc::clone(&services.files),
                 fetcher: self.fetcher(),
@@ -362,7 +362,7 @@ impl Startup<'_> {
             survey: Arc::new(Survey::new(Arc::clone(self.workers))),
             workers: Arc::clone(self.workers),
             vault: services.vault.clone(),
-            post: Arc::clone(&services.post),
+            notifier: Arc::clone(&services.notifier),
             engines: Arc::clone(&services.engines),
             health: Arc::clone(&services.health),
             metrics: Arc::clone(&services.metrics),
@@ -381,9 +381,9 @@ impl Startup<'_> {
         let vault = || services.vault.clone();
         self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), vault(), self.config));
         self.start_task(UrlSealingTask { host: host(), vault: vault() });
-        self.start_task(MailTask::new(Arc::clone(&services.post)));
-        self.start_task(WebhookTask::new(Arc::clone(&services.post)));
-        self.start_task(DirectAlertTask::new(Arc::clone(&services.post), self.config.alert_delay));
+        self.start_task(MailTask::new(Arc::clone(&services.notifier)));
+        self.start_task(WebhookTask::new(Arc::clone(&services.notifier)));
+        self.start_task(DirectAlertTask::new(Arc::clone(&services.notifier), self.config.alert_delay));
         self.start_task(AlertListTask::new(host(), self.config.alert_delay));
         if let Some(syslog) = &self.config.syslog {
             self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
@@ -493,8 +493,8 @@ impl Startup<'_> {
         }
         let settings = self.host.views().settings.current().clone();
         let never_block = networks(&firewall.exemptions.now([]));
-        let surroundings = &self.config.surroundings;
-        let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, surroundings);
+        let network_hints = &self.config.network_hints;
+        let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, network_hints);
         let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = relay::SensorTools {
@@ -507,7 +507,7 @@ impl Startup<'_> {
             geo: geo.clone(),
             secret: random()?,
         };
-        relay::start(self.config, reports, &tools, &self.urgent).context("start the sensors")?;
+        relay::start(self.config, reports, &tools, &self.priority_spawner).context("start the sensors")?;
         Ok(sensors)
     }
 
@@ -530,7 +530,7 @@ impl Startup<'_> {
             known_sources: Partners::new(self.host.state.registered.clone()),
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
-            surroundings: self.config.surroundings.clone(),
+            network_hints: self.config.network_hints.clone(),
             servers: Servers::default(),
             passes: Default::default(),
             local_networks: Default::default(),

@@ -48,7 +48,7 @@ pub(crate) struct SharedState {
     /// Their number by country.
     pub(crate) registered_from: watch::Sender<BTreeMap<Country, u32>>,
     /// Status of the checkpoint thread.
-    pub(crate) frame: Mutex<CheckpointStatus>,
+    pub(crate) checkpoint_status: Mutex<CheckpointStatus>,
     /// What fails on saved states and old chapters, by the kind of work.
     pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
     /// How background tasks are doing, by name.
@@ -84,7 +84,7 @@ impl SharedState {
             monitoring_counters: MonitoringCounters::default(),
             registered: RecentRegistrations::default(),
             registered_from: watch::Sender::default(),
-            frame: Mutex::default(),
+            checkpoint_status: Mutex::default(),
             log_troubles: Mutex::default(),
             awaited_chapters: AtomicUsize::default(),
             tasks: Mutex::default(),

@@ -197,7 +197,7 @@ fn proof_of(name: &str) -> Vec<String> {
 fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
     let (view, mut file) = (log::LogView::open(disk, Path::new(DATA)).unwrap(), Vec::new());
     let log = StoredLog::written(disk, Path::new(DATA), &view).unwrap();
-    prove(&log, &Survey::of(&log).unwrap(), query, &mut file).unwrap();
+    prove(&log, &LogSummary::of(&log).unwrap(), query, &mut file).unwrap();
     String::from_utf8(file).unwrap().lines().map(str::to_owned).collect()
 }
 

@@ -120,7 +120,7 @@ pub(crate) struct EngineHost {
 
 impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
-        let sip_ports = [&config.surroundings.tcp_ports, &config.surroundings.tls_ports];
+        let sip_ports = [&config.network_hints.tcp_ports, &config.network_hints.tls_ports];
         Self {
             own_sip_ports: sip_ports.into_iter().flatten().flatten().copied().collect(),
             reconciler: Mutex::new((Reconciler::new(host.identity.host, since_boot()), Vec::new())),

@@ -64,11 +64,11 @@ pub(crate) enum FirewallCommand {
     Probe {
         source: SocketAddr,
         lasts: Duration,
-        reply: SyncSender<Result<(), NotTaken>>,
+        reply: SyncSender<Result<(), ProbeRefusal>>,
     },
     EndProbe {
         source: SocketAddr,
-        reply: SyncSender<Result<(), NotTaken>>,
+        reply: SyncSender<Result<(), ProbeRefusal>>,
     },
     /// A sensor has seen a system answer a blocked source.
     PauseFastPath {
@@ -92,7 +92,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a test cannot drop anything.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotTaken {
+pub(crate) enum ProbeRefusal {
     /// By this host's configuration.
     #[error("the firewall is switched off in this host's configuration (firewall.enabled)")]
     SwitchedOff,
@@ -220,23 +220,23 @@ impl FirewallHandle {
     /// Drops what this port sends over UDP, for a test of this host, even if the address is
     /// allowed; for at most [`PROBE_LONGEST`](actuators::firewall::PROBE_LONGEST). Blocks
     /// the calling thread until the kernel drops it.
-    pub(crate) fn probe(&self, source: SocketAddr, lasts: Duration) -> Result<(), NotTaken> {
+    pub(crate) fn probe(&self, source: SocketAddr, lasts: Duration) -> Result<(), ProbeRefusal> {
         self.ask(|reply| FirewallCommand::Probe { source, lasts, reply })
     }
 
     /// Ends a probe. Blocks the calling thread until the kernel accepts the port again.
-    pub(crate) fn end_probe(&self, source: SocketAddr) -> Result<(), NotTaken> {
+    pub(crate) fn end_probe(&self, source: SocketAddr) -> Result<(), ProbeRefusal> {
         self.ask(|reply| FirewallCommand::EndProbe { source, reply })
     }
 
     fn ask(
         &self,
-        command: impl FnOnce(SyncSender<Result<(), NotTaken>>) -> FirewallCommand,
-    ) -> Result<(), NotTaken> {
+        command: impl FnOnce(SyncSender<Result<(), ProbeRefusal>>) -> FirewallCommand,
+    ) -> Result<(), ProbeRefusal> {
         let (reply, answer) = sync_channel(1);
         // Not counted as dropped: the plan knows nothing of tests.
-        self.sender.try_send(command(reply)).map_err(|_| NotTaken::Silent)?;
-        answer.recv_timeout(TIMEOUT).unwrap_or(Err(NotTaken::Silent))
+        self.sender.try_send(command(reply)).map_err(|_| ProbeRefusal::Silent)?;
+        answer.recv_timeout(TIMEOUT).unwrap_or(Err(ProbeRefusal::Silent))
     }
 
     /// Has the table checked. If the queue is full, the whole plan is compared instead.
@@ -274,17 +274,17 @@ mod tests {
             let FirewallCommand::EndProbe { source: SOURCE, reply } = waiting.next(TIMEOUT).unwrap() else {
                 panic!("another command");
             };
-            reply.send(Err(NotTaken::SwitchedOff)).unwrap();
+            reply.send(Err(ProbeRefusal::SwitchedOff)).unwrap();
             asking.join().unwrap()
         });
-        assert_eq!(asking, (Ok(()), Err(NotTaken::SwitchedOff)));
+        assert_eq!(asking, (Ok(()), Err(ProbeRefusal::SwitchedOff)));
     }
 
     #[test]
     fn a_thread_that_has_ended_does_not_answer() {
         let (commands, waiting) = FirewallHandle::channel();
         drop(waiting);
-        assert_eq!(commands.probe(SOURCE, Duration::MAX), Err(NotTaken::Silent));
+        assert_eq!(commands.probe(SOURCE, Duration::MAX), Err(ProbeRefusal::Silent));
         commands.rate_limit(SOURCE.ip(), Duration::MAX);
     }
 }

@@ -19,7 +19,7 @@ use crate::runtime::workers::{Worker, Workers};
 /// Sources in the queue at most; the connections of further ones time out.
 const MAX_WAITING: usize = 4_096;
 /// Sources blocked within this time are handled together.
-const TOGETHER: Duration = Duration::from_millis(100);
+const BATCH_WINDOW: Duration = Duration::from_millis(100);
 /// How much longer a pause is than the work before it.
 const PAUSE_FACTOR: u32 = 20;
 /// How long the process waits for further blocks.
@@ -36,7 +36,7 @@ pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked
 }
 
 fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
-    let (mut pause, mut worker) = (TOGETHER, None);
+    let (mut pause, mut worker) = (BATCH_WINDOW, None);
     loop {
         let next = blocked.recv_timeout(IDLE).or_else(|_| {
             worker = None;
@@ -58,7 +58,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
                 tracing::debug!(error, "flows of blocked sources time out by themselves");
             }
         }
-        pause = TOGETHER.max(begun.elapsed().saturating_mul(PAUSE_FACTOR));
+        pause = BATCH_WINDOW.max(begun.elapsed().saturating_mul(PAUSE_FACTOR));
     }
 }
 

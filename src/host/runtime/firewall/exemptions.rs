@@ -35,7 +35,7 @@ pub(crate) struct Exemptions {
 }
 
 struct Shared {
-    lasting: ExemptNetworks,
+    permanent: ExemptNetworks,
     /// The configured names.
     names: BTreeSet<String>,
     /// The last answers for them.
@@ -47,13 +47,13 @@ struct Shared {
 impl Exemptions {
     /// Reads gateways and resolvers of this machine, and the last answers for names.
     pub(crate) fn new(config: &Config, clocks: Clocks) -> Self {
-        let lasting = exemptions::exempt_networks(&config.firewall.never_block);
+        let permanent = exemptions::exempt_networks(&config.firewall.never_block);
         let (names, data) = (config.firewall.never_block_names.clone(), DataDirectory::open(&config.data));
         let kept = data.text(FILE).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
             String::new()
         });
-        let shared = Shared { lasting, known: Names::read(&kept, &names), names, due: None };
+        let shared = Shared { permanent, known: Names::read(&kept, &names), names, due: None };
         Self { shared: Arc::new(Mutex::new(shared)), clocks }
     }
 
@@ -69,12 +69,12 @@ impl Exemptions {
     /// Takes another configuration, reads gateways and resolvers again, and goes on as
     /// [`Self::resolve`].
     pub(crate) fn reload(&self, config: &FirewallConfig, data: &Path) -> Option<ResolveNames> {
-        let lasting = exemptions::exempt_networks(&config.never_block);
+        let permanent = exemptions::exempt_networks(&config.never_block);
         {
             let mut shared = self.lock();
             shared.known = Names::read(&shared.known.write(), &config.never_block_names);
             shared.names = config.never_block_names.clone();
-            shared.lasting = lasting;
+            shared.permanent = permanent;
         }
         self.resolve(data)
     }
@@ -87,7 +87,7 @@ impl Exemptions {
         let named = shared.known.addresses(self.clocks.now().wall);
         let named = named.map(|(address, name)| (IpNet::from(address), ExemptBecause::Name(name.to_owned())));
         // If several reasons apply, the lasting one is shown.
-        signed_in.chain(named).chain(shared.lasting.clone()).collect()
+        signed_in.chain(named).chain(shared.permanent.clone()).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {

@@ -87,11 +87,11 @@ impl FirewallProcess {
         thread: FirewallHandle,
     ) -> anyhow::Result<Self> {
         let job = Job::Firewall(layout.table().get().to_owned());
-        let (mut bell, theirs) = UnixStream::pair()?;
+        let (mut notice_socket, theirs) = UnixStream::pair()?;
         let started = workers.start(&job, layout, Some(theirs.as_fd()));
         let mut worker = started.context("start the firewall's process")?;
         std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
-            while bell.read_exact(&mut [0]).is_ok() {
+            while notice_socket.read_exact(&mut [0]).is_ok() {
                 thread.noticed();
             }
         })?;
@@ -186,9 +186,9 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     };
     check(&layout)?;
     system::raise_priority();
-    let bell = starting.file.take().context("the host has passed no socket for notices")?;
+    let notice_socket = starting.file.take().context("the host has passed no socket for notices")?;
     let Link { mut commands, reports: mut host } = starting.confine()?;
-    let watch = Watch::start(&layout, bell.into())?;
+    let watch = Watch::start(&layout, notice_socket.into())?;
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
@@ -233,23 +233,23 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
 struct Watch {
     /// `None` without the privilege; then there is no table either.
     notices: Option<Notices>,
-    bell: UnixStream,
+    notice_socket: UnixStream,
 }
 
 impl Watch {
-    fn start(layout: &Layout, bell: UnixStream) -> std::io::Result<Arc<Self>> {
-        let watch = Arc::new(Self { notices: Notices::open(layout.table().clone()).ok(), bell });
+    fn start(layout: &Layout, notice_socket: UnixStream) -> std::io::Result<Arc<Self>> {
+        let watch = Arc::new(Self { notices: Notices::open(layout.table().clone()).ok(), notice_socket });
         let shared = Arc::clone(&watch);
         std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
             while shared.notices.as_ref().is_some_and(|notices| notices.wait().is_ok()) {
-                shared.ring();
+                shared.notify_host();
             }
         })?;
         Ok(watch)
     }
 
-    fn ring(&self) {
-        let _ = (&self.bell).write_all(&[0]); // The host has ended.
+    fn notify_host(&self) {
+        let _ = (&self.notice_socket).write_all(&[0]); // The host has ended.
     }
 
     /// Loads a piece of a long list without notices. The last piece returns `last`; then the host
@@ -262,7 +262,7 @@ impl Watch {
         let Some(notices) = &self.notices else { return piece() };
         let left = notices.muted(piece)?;
         if left == *last {
-            self.ring();
+            self.notify_host();
         }
         Ok(left)
     }

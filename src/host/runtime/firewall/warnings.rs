@@ -24,7 +24,7 @@ const MAX_WAITING: usize = 1_024;
 const SENT_AFTER: [Duration; 4] =
     [Duration::ZERO, Duration::from_millis(4), Duration::from_millis(12), Duration::from_millis(30)];
 /// Warnings in one datagram: thirty bytes each at most.
-const TOGETHER: usize = 32;
+const MAX_PER_DATAGRAM: usize = 32;
 /// Longest block by a warning. The log decides earlier; without a quorum a host relies on its own
 /// sensors.
 const LONGEST_BLOCK: Duration = Duration::from_secs(60);
@@ -61,8 +61,8 @@ async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
         while let Ok(warning) = warnings.try_recv() {
             waiting.add(warning, Instant::now());
         }
-        for together in waiting.due(Instant::now()).chunks(TOGETHER) {
-            peers.broadcast(&encode_warnings(together));
+        for batch in waiting.due(Instant::now()).chunks(MAX_PER_DATAGRAM) {
+            peers.broadcast(&encode_warnings(batch));
         }
     }
 }

@@ -23,7 +23,7 @@ use sensors::{BlockChange, Networks};
 
 use super::at_systems::BlocksAtSystems;
 use super::block_change;
-use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, NotTaken, ProvisionalAtSystem};
+use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, ProbeRefusal, ProvisionalAtSystem};
 use super::conntrack;
 use super::counters::{Counters, note_drift};
 use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
@@ -38,7 +38,7 @@ use super::repairs::Repairs;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::recent_registrations;
-use crate::runtime::urgent::Urgent;
+use crate::runtime::priority_spawner::PrioritySpawner;
 use crate::runtime::workers::Workers;
 
 /// How often the kernel is compared with the plan.
@@ -127,7 +127,7 @@ pub(crate) fn start(
     host: Arc<HostHandle>,
     setup: Setup,
     block_feed: BlockFeed,
-    urgent: &Urgent,
+    priority_spawner: &PrioritySpawner,
 ) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
     let Setup { workers, layout, connection_ports, never_block } = setup;
     let (sender, commands) = FirewallHandle::channel();
@@ -171,7 +171,7 @@ pub(crate) fn start(
         block_feed,
         counters: Counters::new(),
     };
-    let thread = urgent.spawn("firewall".to_owned(), move || actuator.run())?;
+    let thread = priority_spawner.spawn("firewall".to_owned(), move || actuator.run())?;
     Ok((sender, shared, thread))
 }
 
@@ -421,29 +421,29 @@ impl FirewallWorker {
     }
 
     /// Starts or ends a probe; an error says why the kernel drops nothing.
-    fn probe(&mut self, change: Change, now: Timestamp) -> Result<(), NotTaken> {
+    fn probe(&mut self, change: Change, now: Timestamp) -> Result<(), ProbeRefusal> {
         if !self.is_enabled {
-            return Err(NotTaken::SwitchedOff);
+            return Err(ProbeRefusal::SwitchedOff);
         }
         if !self.may_drop() {
-            return Err(NotTaken::PanicOpen(self.switch.text()));
+            return Err(ProbeRefusal::PanicOpen(self.switch.text()));
         }
         if let Some(reason) = &self.watching {
-            return Err(NotTaken::Watching(reason.clone()));
+            return Err(ProbeRefusal::Watching(reason.clone()));
         }
         let Some(firewall) = &mut self.firewall else {
             let failure = self.failure.clone();
-            return Err(NotTaken::Failing(failure.unwrap_or_else(|| "it is not opened yet".to_owned())));
+            return Err(ProbeRefusal::Failing(failure.unwrap_or_else(|| "it is not opened yet".to_owned())));
         };
         if let Enforcement::WatchOnly { reason } = firewall.mode() {
-            return Err(NotTaken::Watching(reason.to_string()));
+            return Err(ProbeRefusal::Watching(reason.to_string()));
         }
         match firewall.apply(&[change], now) {
             Ok(Applied { refused, .. }) if refused.is_empty() => Ok(()),
-            Ok(_) => Err(NotTaken::Failing("too many tests at once".to_owned())),
+            Ok(_) => Err(ProbeRefusal::Failing("too many tests at once".to_owned())),
             Err(error) => {
                 self.fail(&error);
-                Err(NotTaken::Failing(format!("{error:#}")))
+                Err(ProbeRefusal::Failing(format!("{error:#}")))
             }
         }
     }

@@ -37,7 +37,7 @@ use tokio::time::timeout;
 use super::alerts::record;
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
-use super::uptime::{Sign, Uptime};
+use super::uptime::{ServiceSample, Uptime};
 use super::wake::Waking;
 use super::watch::{Phones, Watch};
 use super::{call_facts, mounts};
@@ -326,19 +326,19 @@ impl ServiceMonitor {
         let is_off = is_off_network(compute, vps, connection);
         let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
             (ServerCondition::Silent, _) => {
-                Sign::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
+                ServiceSample::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
             }
-            (ServerCondition::Paused, _) => Sign::Down(log_now, OutageCause::Silent),
-            _ if is_off && watched.uptime.has_served() => Sign::Down(log_now, OutageCause::Network),
-            _ if is_off => Sign::Unclear,
-            (_, Some(at)) => Sign::Serves(in_log(at)),
+            (ServerCondition::Paused, _) => ServiceSample::Down(log_now, OutageCause::Silent),
+            _ if is_off && watched.uptime.has_served() => ServiceSample::Down(log_now, OutageCause::Network),
+            _ if is_off => ServiceSample::Unclear,
+            (_, Some(at)) => ServiceSample::Serves(in_log(at)),
             // Nothing more can be known of a server without a check, or that the host cannot ask.
             (ServerCondition::Running, None)
                 if (watched.check.is_none() && !watched.is_awaited) || watched.watch.is_beyond_reach() =>
             {
-                Sign::Serves(log_now.before(run))
+                ServiceSample::Serves(log_now.before(run))
             }
-            (_, None) => Sign::Unclear,
+            (_, None) => ServiceSample::Unclear,
         };
         watched.uptime.see(sign, log_now);
         let outages = compute.outages();
@@ -366,7 +366,7 @@ impl ServiceMonitor {
         {
             watched
                 .uptime
-                .see(Sign::Down(views.log_time(seen), OutageCause::HostDown), views.log_time(began));
+                .see(ServiceSample::Down(views.log_time(seen), OutageCause::HostDown), views.log_time(began));
         }
         let last_poll = watched.watch.seen_running_at();
         if watched.watch.follow_run(run, now.monotonic) {
@@ -381,7 +381,7 @@ impl ServiceMonitor {
             {
                 let cause =
                     if cause == ExitCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
-                watched.uptime.see(Sign::Down(log_now.before(ago), cause), log_now.before(ago));
+                watched.uptime.see(ServiceSample::Down(log_now.before(ago), cause), log_now.before(ago));
             }
             self.sensors.system_ended(&addresses, began);
             self.sensors

@@ -12,7 +12,7 @@ const SHORTEST_ABSENCE: Duration = Duration::from_secs(5);
 
 /// What a look has shown of a server that should run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sign {
+pub(super) enum ServiceSample {
     /// It has answered at this time, and phones can reach it.
     Serves(Timestamp),
     /// It has not served since this time.
@@ -43,19 +43,19 @@ impl Uptime {
         self.since.is_some() || self.down.is_some()
     }
 
-    pub(super) fn see(&mut self, sign: Sign, now: Timestamp) {
+    pub(super) fn see(&mut self, sign: ServiceSample, now: Timestamp) {
         match sign {
-            Sign::Serves(at) => {
+            ServiceSample::Serves(at) => {
                 let since = *self.since.get_or_insert(at.max(self.last_down));
                 self.down.take_if(|(from, cause)| {
                     *cause == OutageCause::Network && since.since(*from) < SHORTEST_ABSENCE
                 });
             }
-            Sign::Down(from, cause) => {
+            ServiceSample::Down(from, cause) => {
                 (self.since, self.last_down) = (None, now);
                 self.down.get_or_insert((from, cause));
             }
-            Sign::Unclear => {}
+            ServiceSample::Unclear => {}
         }
     }
 
@@ -89,12 +89,12 @@ mod tests {
     #[test]
     fn a_silence_is_reported_until_the_log_has_it() {
         let mut uptime = Uptime::default();
-        uptime.see(Sign::Serves(at(10)), at(11));
+        uptime.see(ServiceSample::Serves(at(10)), at(11));
         assert_eq!(uptime.report(false, at(0), at(1)), None);
-        uptime.see(Sign::Down(at(20), OutageCause::Silent), at(31));
+        uptime.see(ServiceSample::Down(at(20), OutageCause::Silent), at(31));
         assert_eq!(uptime.report(true, at(0), at(1)), None);
-        uptime.see(Sign::Serves(at(40)), at(41));
-        uptime.see(Sign::Serves(at(44)), at(45));
+        uptime.see(ServiceSample::Serves(at(40)), at(41));
+        uptime.see(ServiceSample::Serves(at(44)), at(45));
         let report = uptime.report(false, at(0), at(1)).unwrap();
         assert_eq!((report.since, report.down), (at(40), Some((at(20), OutageCause::Silent))));
         assert_eq!(uptime.report(false, at(40), at(1)), None);
@@ -103,8 +103,8 @@ mod tests {
     #[test]
     fn a_moment_off_the_network_is_no_outage() {
         let mut uptime = Uptime::default();
-        uptime.see(Sign::Down(at(20), OutageCause::Network), at(20));
-        uptime.see(Sign::Serves(at(21)), at(22));
+        uptime.see(ServiceSample::Down(at(20), OutageCause::Network), at(20));
+        uptime.see(ServiceSample::Serves(at(21)), at(22));
         assert_eq!(uptime.report(false, at(0), at(1)), None);
     }
 }

@@ -145,7 +145,7 @@ mod tests {
     fn authorities_follow_each_other_and_what_is_retired_goes() {
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first.clone(), first_key).unwrap();
-        let two = one.succeed(CLUSTER, NOW).unwrap();
+        let two = one.make_successor(CLUSTER, NOW).unwrap();
         let (second, hash) = pem_and_hash(&two.key_pem, &two.certificate);
         let mut trust = Trust::default();
         assert_eq!(merged(first.as_bytes(), &trust).unwrap(), first.as_bytes());
@@ -167,7 +167,7 @@ mod tests {
         std::fs::create_dir_all(&folder).unwrap();
         let file = KeyFile(folder.join("ca.key"));
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
-        let two = Authority::load(CLUSTER, first, first_key.clone()).unwrap().succeed(CLUSTER, NOW).unwrap();
+        let two = Authority::load(CLUSTER, first, first_key.clone()).unwrap().make_successor(CLUSTER, NOW).unwrap();
         let trust = Trust { added: vec![two.certificate], retired: BTreeSet::new() };
         for _ in 0..ROUNDS {
             std::fs::write(&file.0, &first_key).unwrap();
@@ -195,7 +195,7 @@ mod tests {
         let file = KeyFile(folder.join("ca.key"));
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first, first_key.clone()).unwrap();
-        let (two, never) = (one.succeed(CLUSTER, NOW).unwrap(), one.succeed(CLUSTER, NOW).unwrap());
+        let (two, never) = (one.make_successor(CLUSTER, NOW).unwrap(), one.make_successor(CLUSTER, NOW).unwrap());
         std::fs::write(&file.0, "half of a key").unwrap();
         assert!(!file.is_current(&Trust::default()), "it is fetched again");
         file.install(&first_key).unwrap();

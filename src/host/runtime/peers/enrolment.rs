@@ -194,7 +194,7 @@ impl EnrolmentService {
             let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
             return Err(refused(advice));
         }
-        let next = self.authority().await?.succeed(self.host.identity.cluster, self.host.clocks.between().0);
+        let next = self.authority().await?.make_successor(self.host.identity.cluster, self.host.clocks.between().0);
         let next = next.map_err(|error| failed("make an authority", &error))?;
         let key_hash =
             provision::key_hash(&next.key_pem).map_err(|error| failed("make an authority", &error))?;

@@ -74,8 +74,8 @@ impl SecretKeyTask {
             return Ok(RETRY_INTERVAL);
         }
         let used = self.used.clone();
-        let Stock { missing, retired, pending } =
-            self.vault.on_disk(move |store| Stock::take(store, &used)).await?;
+        let KeyDiff { missing, retired, pending } =
+            self.vault.on_disk(move |store| KeyDiff::take(store, &used)).await?;
         let retired = &retired | &(&pending & &self.spent);
         let unused = &retired | &self.waiting.overdue(&pending, self.now());
         if missing.is_empty() && unused.is_empty() {
@@ -126,7 +126,7 @@ impl SecretKeyTask {
 }
 
 /// How the files differ from the keys in use.
-struct Stock {
+struct KeyDiff {
     /// In use, and not readable here.
     missing: BTreeSet<SecretId>,
     /// Seen in use before, but not now.
@@ -135,7 +135,7 @@ struct Stock {
     pending: BTreeSet<SecretId>,
 }
 
-impl Stock {
+impl KeyDiff {
     /// Marks the pending keys that came into use, and compares.
     fn take(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
         let pending = store.list(Stage::Pending)?;

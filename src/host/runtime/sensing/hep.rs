@@ -113,12 +113,12 @@ fn is_equal(one: &[u8], other: &[u8]) -> bool {
 
 /// Limits how often a problem is logged.
 #[derive(Default)]
-pub(crate) struct Complaints {
+pub(crate) struct LogThrottle {
     refused: u64,
     next: Duration,
 }
 
-impl Complaints {
+impl LogThrottle {
     /// Counts the problem. Returns the number since the last log line if one is due.
     pub(crate) fn note(&mut self, now: Duration) -> Option<u64> {
         self.refused += 1;

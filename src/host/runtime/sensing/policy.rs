@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use config::Surroundings;
+use config::NetworkHints;
 use ipnet::IpNet;
 use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, VpsOption};
 use projections::decide::{Compute, Preset, SYSTEM, Settings, Vps};
@@ -14,7 +14,7 @@ pub(crate) fn policy_of(
     settings: &Settings,
     own: &[IpAddr],
     never_block: &BTreeSet<IpNet>,
-    surroundings: &Surroundings,
+    network_hints: &NetworkHints,
 ) -> Policy {
     let base = match Preset::of(settings) {
         Some(Preset::SipprotCompat) => Policy::sipprot_compat(),
@@ -27,14 +27,14 @@ pub(crate) fn policy_of(
         block_seconds: settings.seconds_of_block(1),
         never: own.to_vec(),
         allowed: never_block.iter().copied().collect(),
-        decoys: surroundings.decoys.iter().copied().collect(),
-        canary_users: surroundings.canary_users.iter().map(|user| Text::new(user.as_bytes())).collect(),
+        decoys: network_hints.decoys.iter().copied().collect(),
+        canary_users: network_hints.canary_users.iter().map(|user| Text::new(user.as_bytes())).collect(),
         ..base
     };
     for (told, place) in [
-        (&surroundings.tcp_ports, &mut policy.sip_tcp_ports),
-        (&surroundings.websocket_ports, &mut policy.websocket_ports),
-        (&surroundings.tls_ports, &mut policy.tls_ports),
+        (&network_hints.tcp_ports, &mut policy.sip_tcp_ports),
+        (&network_hints.websocket_ports, &mut policy.websocket_ports),
+        (&network_hints.tls_ports, &mut policy.tls_ports),
     ] {
         if let Some(ports) = told {
             place.clone_from(ports);
@@ -129,9 +129,9 @@ fn virtual_server(compute: &Compute, vps: &Vps) -> VirtualServer {
 }
 
 /// This host's ports of SIP over TCP, WebSocket and TLS, besides the cluster's SIP ports.
-pub(crate) fn connection_ports(surroundings: &Surroundings) -> Vec<PortRange> {
+pub(crate) fn connection_ports(network_hints: &NetworkHints) -> Vec<PortRange> {
     let Policy { sip_tcp_ports, websocket_ports, tls_ports, .. } =
-        policy_of(&Settings::default(), &[], &BTreeSet::new(), surroundings);
+        policy_of(&Settings::default(), &[], &BTreeSet::new(), network_hints);
     [sip_tcp_ports, websocket_ports, tls_ports].concat()
 }
 
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn new_settings_are_the_sensors_own_defaults() {
         assert_eq!(
-            policy_of(&Settings::default(), &[], &BTreeSet::new(), &Surroundings::default()),
+            policy_of(&Settings::default(), &[], &BTreeSet::new(), &NetworkHints::default()),
             Policy::default()
         );
     }
@@ -171,12 +171,12 @@ mod tests {
         let settings =
             changed(vec![set(Rule::Sweep, RuleMode::Observe), set(Rule::NotSip, RuleMode::Enforce)]);
         let ports = vec![log_format::event::PortRange { first: 5081, last: 5081 }];
-        let surroundings = Surroundings {
+        let network_hints = NetworkHints {
             canary_users: vec!["9999".to_owned()],
             tls_ports: Some(ports.clone()),
-            ..Surroundings::default()
+            ..NetworkHints::default()
         };
-        let policy = policy_of(&settings, &own, &BTreeSet::from([gateway]), &surroundings);
+        let policy = policy_of(&settings, &own, &BTreeSet::from([gateway]), &network_hints);
         assert_eq!((policy.canary_users, policy.tls_ports), (vec![Text::new(b"9999")], ports));
         assert_eq!(policy.websocket_ports, Policy::default().websocket_ports);
         assert_eq!((policy.never, policy.allowed), (own.to_vec(), vec![gateway]));
@@ -188,7 +188,7 @@ mod tests {
     fn the_compatible_preset_is_the_sensors_own() {
         let settings = changed(Preset::SipprotCompat.changes(&Settings::default()));
         assert_eq!(
-            policy_of(&settings, &[], &BTreeSet::new(), &Surroundings::default()),
+            policy_of(&settings, &[], &BTreeSet::new(), &NetworkHints::default()),
             Policy::sipprot_compat()
         );
     }

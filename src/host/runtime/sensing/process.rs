@@ -19,7 +19,7 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Finding, LiveCapture, PcapFile, Policy};
 
 use super::guest_reports::HeldReports;
-use super::hep::{Complaints, Listener};
+use super::hep::{LogThrottle, Listener};
 use super::messages::{Counts, SensorCommand, Report, Settings};
 use crate::panics;
 use crate::runtime::clocks::Clocks;
@@ -78,7 +78,7 @@ struct Sensor {
     next_systems: Duration,
     lost: u64,
     panics: u64,
-    panic_complaints: Complaints,
+    panic_log_throttle: LogThrottle,
 }
 
 impl Sensor {
@@ -106,7 +106,7 @@ impl Sensor {
             next_systems: Duration::ZERO,
             lost: 0,
             panics: 0,
-            panic_complaints: Complaints::default(),
+            panic_log_throttle: LogThrottle::default(),
         })
     }
 
@@ -137,7 +137,7 @@ impl Sensor {
     fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
             self.panics += 1;
-            if let Some(count) = self.panic_complaints.note(self.clocks.now().monotonic) {
+            if let Some(count) = self.panic_log_throttle.note(self.clocks.now().monotonic) {
                 self.host.send(&Report::Panicked { count, message })?;
             }
         }
@@ -317,7 +317,7 @@ pub(crate) fn listen() -> anyhow::Result<()> {
 }
 
 fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()> {
-    let mut complaints = Complaints::default();
+    let mut log_throttle = LogThrottle::default();
     loop {
         if let Some(datagram) = listener.next()? {
             let (now, mut refused) = (sensor.clocks.now(), None);
@@ -325,7 +325,7 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
                 Ok(report) => engine.hep(&report, now.wall, findings),
                 Err(why) => refused = Some(why),
             })?;
-            if let Some((why, count)) = refused.and_then(|why| Some((why, complaints.note(now.monotonic)?))) {
+            if let Some((why, count)) = refused.and_then(|why| Some((why, log_throttle.note(now.monotonic)?))) {
                 let reason = format!("{:#}", anyhow::Error::from(why));
                 sensor.host.send(&Report::Refused { count, reason })?;
             }

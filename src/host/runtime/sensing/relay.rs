@@ -32,7 +32,7 @@ use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::urgent::Urgent;
+use crate::runtime::priority_spawner::PrioritySpawner;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::job::Job;
 use crate::runtime::workers::{Worker, Workers};
@@ -68,9 +68,9 @@ pub(crate) fn start(
     config: &Config,
     reports: Option<UdpSocket>,
     tools: &SensorTools,
-    urgent: &Urgent,
+    priority_spawner: &PrioritySpawner,
 ) -> std::io::Result<()> {
-    let together = Arc::new(Together {
+    let shared_by_sensors = Arc::new(SharedBySensors {
         duplicates: Mutex::new(Duplicates::new(tools.secret)),
         exchange: Mutex::default(),
     });
@@ -78,7 +78,7 @@ pub(crate) fn start(
     let mut number = 0;
     let mut relay = |job| {
         number += 1;
-        Relay::new(job, number, tools.clone(), Arc::clone(&together))
+        Relay::new(job, number, tools.clone(), Arc::clone(&shared_by_sensors))
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
@@ -96,10 +96,10 @@ pub(crate) fn start(
             // Two sensors of one device would replace each other.
             for device in BTreeSet::from_iter(devices) {
                 let relay = relay(Job::Sensor(device.clone()));
-                urgent.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
+                priority_spawner.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
             }
             let tools = tools.clone();
-            urgent.spawn("bridge sensors".to_owned(), move || {
+            priority_spawner.spawn("bridge sensors".to_owned(), move || {
                 bridges::follow(
                     &tools.host,
                     &tools.shared,
@@ -108,7 +108,7 @@ pub(crate) fn start(
                             Job::Bridge(own),
                             number + 1 + own,
                             tools.clone(),
-                            Arc::clone(&together),
+                            Arc::clone(&shared_by_sensors),
                         );
                         thread(&format!("sensor {bridge}"))
                             .spawn(move || Relay { file: bridge, is_over, ..relay }.keep_running(None))
@@ -121,7 +121,7 @@ pub(crate) fn start(
 }
 
 /// What makes the sensors of this host count as one.
-struct Together {
+struct SharedBySensors {
     duplicates: Mutex<Duplicates>,
     exchange: Mutex<Exchange>,
 }
@@ -131,7 +131,7 @@ struct Relay {
     /// Tells this sensor from the others of the host.
     number: usize,
     tools: SensorTools,
-    together: Arc<Together>,
+    shared_by_sensors: Arc<SharedBySensors>,
     key: Option<Vec<u8>>,
     /// The capture file or the bridge.
     file: String,
@@ -144,12 +144,12 @@ struct Relay {
 }
 
 impl Relay {
-    fn new(job: Job, number: usize, tools: SensorTools, together: Arc<Together>) -> Self {
+    fn new(job: Job, number: usize, tools: SensorTools, shared_by_sensors: Arc<SharedBySensors>) -> Self {
         Self {
             job,
             number,
             tools,
-            together,
+            shared_by_sensors,
             key: None,
             file: String::new(),
             is_over: Arc::default(),
@@ -224,11 +224,11 @@ impl Relay {
     fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
         let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
         let ((mut number, policy), now) = (shared.policy(), host.clocks.now().wall);
-        let (sensor, together, mut reader) = (self.number, Arc::clone(&self.together), Reader::default());
+        let (sensor, shared_by_sensors, mut reader) = (self.number, Arc::clone(&self.shared_by_sensors), Reader::default());
         let mut sensor_update = || {
             let mut sensor_update = reader.read(&host.views().known_sources, host.clocks.now().wall);
             sensor_update.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
-            lock(&together.exchange).receive(sensor, &mut sensor_update);
+            lock(&shared_by_sensors.exchange).receive(sensor, &mut sensor_update);
             sensor_update
         };
         let is_outside = matches!(self.job, Job::Sensor(_));
@@ -278,7 +278,7 @@ impl Relay {
     fn follow(&mut self, report: Report) {
         let SensorTools { host, shared, actuator, .. } = &self.tools;
         let (device, now) = (self.device(), host.clocks.now().wall);
-        let duplicates = || lock(&self.together.duplicates);
+        let duplicates = || lock(&self.shared_by_sensors.duplicates);
         match report {
             Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
             Report::Found(finding) => match *finding {
@@ -298,7 +298,7 @@ impl Relay {
                 }
             }
             Report::KnownSource(known_sources) => {
-                lock(&self.together.exchange).publish(self.number, &known_sources, now);
+                lock(&self.shared_by_sensors.exchange).publish(self.number, &known_sources, now);
                 for pairs in known_sources.chunks(KnownSourcesSeen::MAX_PAIRS) {
                     let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs: pairs.to_vec() });
                     self.observe(Observation { observed_at: now, fact });
@@ -316,7 +316,7 @@ impl Relay {
             Report::Counts(counts) => self.count(counts),
             Report::Signals(signals) => shared.calls.offer(signals),
             Report::Service(activities) => {
-                lock(&self.together.exchange).publish_phones(self.number, &activities);
+                lock(&self.shared_by_sensors.exchange).publish_phones(self.number, &activities);
                 shared.service.tracker().ingest(activities, now);
             }
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),

@@ -57,7 +57,7 @@ pub(crate) enum ChapterJob {
 pub(crate) struct ChapterHandle(Sender<ChapterJob>);
 
 impl ChapterHandle {
-    pub(crate) fn give(&self, order: ChapterJob) {
+    pub(crate) fn submit(&self, order: ChapterJob) {
         let _ = self.0.send(order); // Without the thread the process is stopping.
     }
 }
@@ -88,7 +88,7 @@ pub(crate) fn start(
 
 /// Carries out jobs until all senders are gone. A failed job is repeated later, behind waiting
 /// ones: on a full disk an erasure must come before a seal that needs the space.
-fn work_off<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut(&T) -> Result<(), E>) {
+fn process_queue<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut(&T) -> Result<(), E>) {
     let mut failed = VecDeque::new();
     loop {
         let next = match failed.is_empty() {
@@ -106,7 +106,7 @@ fn work_off<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut
 
 impl ChapterWorker {
     fn run(self, orders: &Receiver<ChapterJob>) {
-        work_off(orders, TRY_AGAIN, |order| {
+        process_queue(orders, TRY_AGAIN, |order| {
             self.do_one(order).inspect_err(|error| {
                 let error: &dyn std::error::Error = error;
                 tracing::error!(error, "a job on chapters failed; trying again");
@@ -256,7 +256,7 @@ mod tests {
         ["seal", "erase", "erase more"].iter().for_each(|order| sender.send(*order).unwrap());
         let mut sender = Some(sender);
         let mut tried = Vec::new();
-        work_off(&orders, Duration::ZERO, |order| {
+        process_queue(&orders, Duration::ZERO, |order| {
             tried.push(*order);
             match *order {
                 // The disk is full until data was erased.

@@ -59,13 +59,13 @@ impl CheckpointHandle {
     /// Rebuilds all projections, unless a rebuild runs. Returns the rebuild's number since the
     /// start.
     pub(crate) fn rebuild(&self, shared: &SharedState) -> u64 {
-        let mut frame = frame(shared);
-        if frame.rebuild.is_none() {
-            frame.rebuilds += 1;
-            frame.rebuild = Some(LogIndex::default());
+        let mut checkpoint_status = checkpoint_status(shared);
+        if checkpoint_status.rebuild.is_none() {
+            checkpoint_status.rebuilds += 1;
+            checkpoint_status.rebuild = Some(LogIndex::default());
             let _ = self.0.send(Command::Rebuild); // Without the thread the process is stopping.
         }
-        frame.rebuilds
+        checkpoint_status.rebuilds
     }
 
     /// Passes on the driver's answer to an offer.
@@ -107,7 +107,7 @@ pub(crate) fn start(
 ) -> std::io::Result<()> {
     let CheckpointSetup { checkpoints, saved, host, durable } = checkpoint_setup;
     let history = host.history();
-    frame(&host.state).saved = saved;
+    checkpoint_status(&host.state).saved = saved;
     let saved = saved.into_iter().min().unwrap_or_default();
     let writer = CheckpointWorker { checkpoints, history, host, durable, saved };
     let run = move || {
@@ -118,8 +118,8 @@ pub(crate) fn start(
     Ok(())
 }
 
-fn frame(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
-    shared.frame.lock().unwrap_or_else(PoisonError::into_inner)
+fn checkpoint_status(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
+    shared.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl CheckpointWorker {
@@ -174,7 +174,7 @@ impl CheckpointWorker {
         match self.checkpoints.save(&folded) {
             Ok(()) => {
                 tracing::debug!(%upto, "wrote a checkpoint");
-                frame(&self.host.state).saved = [folded.model.applied(), folded.views.applied()];
+                checkpoint_status(&self.host.state).saved = [folded.model.applied(), folded.views.applied()];
             }
             Err(error) => {
                 tracing::warn!(
@@ -189,7 +189,7 @@ impl CheckpointWorker {
 
     fn discard(&mut self) {
         self.checkpoints.clear();
-        frame(&self.host.state).saved = Default::default();
+        checkpoint_status(&self.host.state).saved = Default::default();
     }
 
     fn fold(&self, folded: &mut Folded, upto: LogIndex, report: impl Fn(LogIndex)) -> anyhow::Result<()> {
@@ -200,9 +200,9 @@ impl CheckpointWorker {
     /// with the old ones.
     fn rebuild(&mut self, commands: &Receiver<Command>) {
         let result = self.replace(commands);
-        let mut frame = frame(&self.host.state);
-        let number = frame.rebuilds;
-        frame.rebuild = None;
+        let mut checkpoint_status = checkpoint_status(&self.host.state);
+        let number = checkpoint_status.rebuilds;
+        checkpoint_status.rebuild = None;
         let ended = match result {
             Ok((index, differed)) => EndedRebuild { number, index, differed, failure: String::new() },
             Err(error) => {
@@ -211,10 +211,10 @@ impl CheckpointWorker {
                 EndedRebuild { number, index: LogIndex::default(), differed: Vec::new(), failure }
             }
         };
-        frame.diverged.extend(ended.differed.iter().map(|name| (name.clone(), ended.index)));
+        checkpoint_status.diverged.extend(ended.differed.iter().map(|name| (name.clone(), ended.index)));
         let is_divergence = !ended.differed.is_empty();
-        frame.last = Some(ended);
-        drop(frame);
+        checkpoint_status.last = Some(ended);
+        drop(checkpoint_status);
         if is_divergence {
             self.discard(); // The wrong state came from the checkpoint.
             self.saved = LogIndex::default();
@@ -225,7 +225,7 @@ impl CheckpointWorker {
     /// Returns the entry at which the new projections took over, and the old ones that differed.
     fn replace(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
-        let report = |index| frame(&host.state).rebuild = Some(index);
+        let report = |index| checkpoint_status(&host.state).rebuild = Some(index);
         let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
         let mut green = Box::new(saved.unwrap_or_default());
         self.fold(&mut green, self.applied(), report).context("fold chapters and log")?;

@@ -32,7 +32,7 @@ type Block = Vec<(LogIndex, Envelope)>;
 
 /// What the folded entries contained.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct FoldSummary {
     /// Bytes of the entries behind the last chapter cut, or of all.
     pub(crate) open_bytes: u64,
     /// The chapter at whose end the fold has stopped early, and its last entry.
@@ -47,17 +47,17 @@ pub(crate) fn at_start<D: Disk>(
     upto: LogIndex,
     may_stop: &(dyn Fn() -> bool + Sync),
     mut report: impl FnMut(LogIndex),
-) -> anyhow::Result<Seen> {
+) -> anyhow::Result<FoldSummary> {
     let from = folded.applied();
     if upto <= from {
-        return Ok(Seen::default());
+        return Ok(FoldSummary::default());
     }
     let Folded { model, views } = folded;
     let (to_model, for_model) = sync_channel::<Arc<Block>>(BLOCKS);
     let (to_views, for_views) = sync_channel::<Arc<Block>>(BLOCKS);
     thread::scope(|scope| {
         let reading =
-            move || read(history, from, upto, may_stop, |block| hand_on(block, [&to_model, &to_views]));
+            move || read(history, from, upto, may_stop, |block| forward(block, [&to_model, &to_views]));
         let reading = thread::Builder::new().name("fold-read".to_owned()).spawn_scoped(scope, reading)?;
         let viewing = move || for_views.iter().for_each(|block| fold_block(views, &block));
         let viewing = thread::Builder::new().name("fold-views".to_owned()).spawn_scoped(scope, viewing)?;
@@ -76,7 +76,7 @@ pub(crate) fn beside<D: Disk>(
     folded: &mut Folded,
     upto: LogIndex,
     report: impl Fn(LogIndex),
-) -> anyhow::Result<Seen> {
+) -> anyhow::Result<FoldSummary> {
     read(history, folded.applied(), upto, &|| false, |block| {
         fold_block(&mut folded.model, &block);
         fold_block(&mut folded.views, &block);
@@ -98,7 +98,7 @@ pub(crate) fn views<D: Disk>(
     .map(|_seen| ())
 }
 
-fn hand_on(block: Block, projections: [&SyncSender<Arc<Block>>; 2]) {
+fn forward(block: Block, projections: [&SyncSender<Arc<Block>>; 2]) {
     let block = Arc::new(block);
     for projection in projections {
         let _ = projection.send(Arc::clone(&block)); // A receiver that is gone has panicked; joining its thread reports that.
@@ -121,8 +121,8 @@ fn read<D: Disk>(
     upto: LogIndex,
     may_stop: &dyn Fn() -> bool,
     mut give: impl FnMut(Block),
-) -> anyhow::Result<Seen> {
-    let (mut seen, mut block, mut bytes, mut before) = (Seen::default(), Block::new(), 0, from);
+) -> anyhow::Result<FoldSummary> {
+    let (mut seen, mut block, mut bytes, mut before) = (FoldSummary::default(), Block::new(), 0, from);
     for entry in history.iter(from.next(), upto.next()) {
         let entry = entry.context("read committed entries")?;
         if let Some(envelope) = foldable(&entry)? {

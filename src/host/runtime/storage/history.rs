@@ -63,7 +63,7 @@ struct Inner {
 #[derive(Default)]
 struct Cache {
     /// The oldest first.
-    kept: VecDeque<Kept>,
+    kept: VecDeque<CachedModels>,
     /// The one in work first, each with the time of its last request.
     wanted: VecDeque<(At, Instant)>,
     progress: Option<Progress>,
@@ -71,7 +71,7 @@ struct Cache {
     failed: Option<(At, PastError)>,
 }
 
-struct Kept {
+struct CachedModels {
     at: At,
     past: Past,
     until: Instant,
@@ -160,7 +160,7 @@ impl HistoryCache {
             match made {
                 Ok((past, forgotten)) => {
                     cache.make_room();
-                    cache.kept.push_back(Kept { at, past, until: Instant::now() + KEPT_FOR, forgotten });
+                    cache.kept.push_back(CachedModels { at, past, until: Instant::now() + KEPT_FOR, forgotten });
                 }
                 Err(why) => cache.failed = Some((at, why)),
             }

@@ -189,15 +189,15 @@ fn matching<'a, D: Disk>(
     upto: LogIndex,
 ) -> impl Iterator<Item = anyhow::Result<(LogIndex, Envelope)>> + 'a {
     // Attacks and routine are most of the log, and have files of their own.
-    let is_lasting = query.filter.wants_only_lasting();
-    let spans = if is_lasting { Span::all(log, from, upto) } else { Vec::new() };
+    let is_permanent = query.filter.wants_only_lasting();
+    let spans = if is_permanent { Span::all(log, from, upto) } else { Vec::new() };
     let chunks = spans.into_iter().flat_map(move |span| chunks_of(span, from, upto));
-    let lasting = chunks.flat_map(|span| match log.lasting(&span) {
+    let permanent = chunks.flat_map(|span| match log.permanent(&span) {
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
-    let all = (!is_lasting).then(|| decoded(log.history(), from, upto)).into_iter().flatten();
-    lasting.chain(all).filter(move |entry| {
+    let all = (!is_permanent).then(|| decoded(log.history(), from, upto)).into_iter().flatten();
+    permanent.chain(all).filter(move |entry| {
         entry
             .as_ref()
             .map_or(true, |(index, envelope)| (from..=upto).contains(index) && query.filter.fits(envelope))

@@ -17,7 +17,7 @@ use log_format::wal::SpareProgress;
 use node::spool_worker::{SpoolOrder, SpoolWorker};
 use node::{Input, Spooled};
 
-use crate::runtime::inbox::{Inbox, NotTaken};
+use crate::runtime::inbox::{Inbox, InboxError};
 
 /// After this time without commands the next file is prepared.
 const IDLE: Duration = Duration::from_millis(50);
@@ -89,7 +89,7 @@ fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolO
 
 /// The node needs every answer, so this waits while its inbox is full.
 fn notify(inbox: &Inbox, spooled: &Spooled) {
-    while let Err(NotTaken::Full) = inbox.offer(Input::Spooled(spooled.clone())) {
+    while let Err(InboxError::Full) = inbox.offer(Input::Spooled(spooled.clone())) {
         std::thread::sleep(INBOX_PAUSE);
     }
 }

@@ -31,7 +31,7 @@ const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] =
     ["a takeover does not send the last changes first, and backups are not kept by their age"];
 
 /// A trouble and its remedy.
-type Words = (String, String);
+type AlertText = (String, String);
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
@@ -72,7 +72,7 @@ impl BackgroundTask for AlertTask {
 }
 
 impl AlertTask {
-    fn clock(&self) -> Option<Words> {
+    fn clock(&self) -> Option<AlertText> {
         let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
         times.is_log_ahead().then(|| {
             let minutes = times.log.since(times.clock).as_secs() / 60;
@@ -96,7 +96,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
     }
 
     /// Traffic that is not protected. A system may report to any host of the cluster.
-    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<Words>); 4] {
+    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<AlertText>); 4] {
         let (now, (_, policy)) = (self.host.clocks.now(), self.sensors.policy());
         let listen = self.reports.filter(|address| has_address(*address));
         let others =
@@ -147,7 +147,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 }
 
 /// What the cluster cannot do because a host has this level.
-fn held_up_by(level: Level, sentences: &[&str]) -> Option<Words> {
+fn held_up_by(level: Level, sentences: &[&str]) -> Option<AlertText> {
     let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
         return Some(("its version is too old, so newer hosts refuse it".to_owned(), TOO_OLD.to_owned()));
     };
@@ -155,7 +155,7 @@ fn held_up_by(level: Level, sentences: &[&str]) -> Option<Words> {
     Some(("it runs an older version".to_owned(), format!("Until it is upgraded, {held_up}")))
 }
 
-fn without_remedy(trouble: String) -> Words {
+fn without_remedy(trouble: String) -> AlertText {
     (trouble, String::new())
 }
 

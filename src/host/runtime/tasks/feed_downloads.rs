@@ -40,7 +40,7 @@ const MOST_PAGES: usize = 400;
 
 /// What the leader remembers of a feed between two downloads.
 #[derive(Default)]
-struct Tried {
+struct DownloadState {
     /// When the feed was added, changed or refreshed: a new request starts over.
     asked_at: Timestamp,
     url: Text,
@@ -70,7 +70,7 @@ pub(crate) struct FeedDownloadTask {
     vault: Vault,
     outside: Outside,
     keys: BTreeMap<String, SharedKey>,
-    tried: BTreeMap<Text, Tried>,
+    tried: BTreeMap<Text, DownloadState>,
     /// The term of this leader, and when it began.
     leader_since: Option<(Option<Term>, Timestamp)>,
 }
@@ -89,11 +89,11 @@ impl BackgroundTask for FeedDownloadTask {
         for (name, feed) in &feeds {
             let mut tried = self.tried.remove(name).unwrap_or_default();
             if tried.asked_at != feed.asked_at {
-                tried = Tried {
+                tried = DownloadState {
                     asked_at: feed.asked_at,
                     url: feed.url.clone(),
                     wait: tried.wait,
-                    ..Tried::default()
+                    ..DownloadState::default()
                 };
             }
             tried.wait = tried.wait.max(feed.waits_until());
@@ -127,7 +127,7 @@ impl FeedDownloadTask {
         &self,
         name: &Text,
         feed: &Feed,
-        tried: &mut Tried,
+        tried: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
         let url = self.vault.whole_url(Some(name), &feed.url, feed.sealed_url.clone()).await?;
         self.download(name, &url, tried).await.map_err(|reason| without_keys_of(&url, &reason))
@@ -138,7 +138,7 @@ impl FeedDownloadTask {
         &self,
         name: &Text,
         url: &str,
-        tried: &mut Tried,
+        tried: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
         if let Some(until) = tried.wait.filter(|until| self.now() < *until) {
             return Err(provider::with_wait("the server was not asked", until));

@@ -159,7 +159,7 @@ pub(crate) fn state(geo: &Geo) -> GeoStatus {
 }
 
 /// Checks new databases.
-pub(crate) struct Examiner {
+pub(crate) struct DatabaseValidator {
     pub(crate) geo: Geo,
     pub(crate) files: Arc<SharedFiles>,
     pub(crate) fetcher: Fetcher,
@@ -167,7 +167,7 @@ pub(crate) struct Examiner {
     pub(crate) host: Arc<HostHandle>,
 }
 
-impl Examiner {
+impl DatabaseValidator {
     /// Checks a database against the one in use, and stores it for all hosts.
     pub(crate) async fn prepare(&self, source: GeoSource, doubts: OnDoubt) -> Result<GeoDatabase, Refusal> {
         let now = self.host.clocks.now().wall;

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actuators::firewall;
-use config::Surroundings;
+use config::NetworkHints;
 use ipnet::IpNet;
 use sensors::{Policy, LocalNetworks};
 
@@ -36,7 +36,7 @@ pub(crate) struct SensorPolicy {
     pub(crate) own: Vec<IpAddr>,
     /// Networks and systems that this host protects, as its configuration says.
     pub(crate) protected: Vec<IpNet>,
-    pub(crate) surroundings: Surroundings,
+    pub(crate) network_hints: NetworkHints,
     pub(crate) servers: Servers,
     /// What partitions let through, with the state's revision and the period from which that is.
     pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
@@ -91,7 +91,7 @@ impl BackgroundTask for SensorPolicy {
             }
             views.settings.current().clone()
         };
-        let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.surroundings));
+        let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.network_hints));
         let policy = Policy { local_networks: self.local_networks(), partitions: self.passes.0.clone(), ..policy };
         let ((known_sources, no_partners), protected) = (self.known_sources.known(), self.protected.clone());
         let guests = self.guests();

@@ -39,13 +39,13 @@ pub(super) struct Wait {
     /// When the PBX was first seen to be away. A registration from before that proves nothing.
     silent_at: Option<Timestamp>,
     /// How long the wait had lasted when something was last amiss.
-    amiss_at: Duration,
+    failed_at: Duration,
 }
 
 impl Wait {
     pub(super) fn new(run: &CommandRun, boot_limit: Duration) -> Self {
         let check_limit = boot_limit / BOOT_LIMIT_DIVISOR;
-        Self { before: run.before, check_limit, silent_at: run.silent_at, amiss_at: Duration::ZERO }
+        Self { before: run.before, check_limit, silent_at: run.silent_at, failed_at: Duration::ZERO }
     }
 
     /// Takes a reply with the time of its question. Returns the verdict once there is one.
@@ -68,9 +68,9 @@ impl Wait {
         } else if now.phones.saturating_mul(2) < before.phones {
             (format!("{} of its {} phones are back", now.phones, before.phones), peers_limit)
         } else {
-            return (self.amiss_at + STEADY_FOR <= waited).then_some(Ok(()));
+            return (self.failed_at + STEADY_FOR <= waited).then_some(Ok(()));
         };
-        self.amiss_at = waited;
+        self.failed_at = waited;
         (limit <= waited).then(|| Err(format!("{} s after the command, {missing}", waited.as_secs())))
     }
 }

@@ -92,11 +92,11 @@ fn what_a_report_says_is_found_and_is_charged_to_its_source() {
 
 #[test]
 fn of_many_refusals_one_line_a_minute_is_said() {
-    let mut complaints = Complaints::default();
+    let mut log_throttle = LogThrottle::default();
     let at = Duration::from_secs;
-    assert_eq!(complaints.note(at(5)), Some(1));
+    assert_eq!(log_throttle.note(at(5)), Some(1));
     for _ in 0..9 {
-        assert_eq!(complaints.note(at(64)), None);
+        assert_eq!(log_throttle.note(at(64)), None);
     }
-    assert_eq!(complaints.note(at(65)), Some(10));
+    assert_eq!(log_throttle.note(at(65)), Some(10));
 }

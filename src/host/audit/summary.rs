@@ -14,7 +14,7 @@ use super::stored::StoredLog;
 
 /// The result of one pass over a log.
 #[derive(Default)]
-pub struct Survey {
+pub struct LogSummary {
     /// The hosts' names.
     pub hosts: HostsView,
     /// How long audit records are kept; `None`: for ever.
@@ -27,10 +27,10 @@ pub struct Survey {
     pub(super) witnesses: BTreeMap<ChapterNumber, Vec<Line>>,
 }
 
-impl Survey {
+impl LogSummary {
     /// Reads the log.
     pub fn of<D: Disk>(log: &StoredLog<'_, D>) -> anyhow::Result<Self> {
-        let (mut survey, mut views) = (Self::default(), ReadModels::default());
+        let (mut summary, mut views) = (Self::default(), ReadModels::default());
         let is_needed = |kind| {
             matches!(
                 kind,
@@ -42,16 +42,16 @@ impl Survey {
             )
         };
         log.each_of_kinds(is_needed, |index, mut envelope| {
-            envelope.events.iter().for_each(|recorded| survey.note(&recorded.event));
+            envelope.events.iter().for_each(|recorded| summary.note(&recorded.event));
             if envelope.events.iter().any(|recorded| recorded.event.kind() == Kind::StateRestored) {
-                survey.recovered_at = envelope.accepted_at;
+                summary.recovered_at = envelope.accepted_at;
             }
             envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
             if !envelope.events.is_empty() {
                 views.evolve(index, &envelope);
             }
         })?;
-        Ok(Self { hosts: views.hosts, ..survey })
+        Ok(Self { hosts: views.hosts, ..summary })
     }
 
     fn note(&mut self, event: &Event) {

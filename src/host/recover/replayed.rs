@@ -24,7 +24,7 @@ use projections::projection::Folded;
 const OPERATOR: &[u8] = b"operator of the host";
 
 /// The state that a whole log adds up to.
-pub(super) struct Past {
+pub(super) struct ReplayedLog {
     pub(super) model: Model,
     /// The members after the last entry.
     pub(super) members: ConfState,
@@ -32,7 +32,7 @@ pub(super) struct Past {
     pub(super) attacks_lost_upto: Option<LogIndex>,
 }
 
-impl Past {
+impl ReplayedLog {
     /// Replays the log from its newest saved state on, including uncommitted entries.
     pub(super) fn fold(data: &std::path::Path, log: &WalReader<StdDisk>) -> anyhow::Result<Self> {
         let history = History::new(Arc::new(StdDisk), data, log.clone());
@@ -52,9 +52,9 @@ impl Past {
         let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
         let mut attacks_lost_upto = None;
         if result.as_ref().err().and_then(state::expired_at).is_some()
-            && let Some((header, past)) = state::newest_of_the_past(&history, last)
+            && let Some((header, replayed)) = state::newest_of_the_past(&history, last)
         {
-            folded = past;
+            folded = replayed;
             attacks_lost_upto = Some(header.last);
             result = state::fold(&history, &mut folded, last, &mut |_| {});
         }

@@ -9,9 +9,9 @@ use actuators::system;
 use rustix::process::{getpriority_process, setpriority_process};
 
 /// A thread with a high priority that starts others. It ends when this is dropped.
-pub(crate) struct Urgent(SyncSender<Box<dyn FnOnce() + Send>>);
+pub(crate) struct PrioritySpawner(SyncSender<Box<dyn FnOnce() + Send>>);
 
-impl Urgent {
+impl PrioritySpawner {
     /// Runs `confine` on the calling thread, and starts the urgent thread under that confinement.
     pub(crate) fn across<T>(confine: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
         let before = getpriority_process(None)?;
