@@ -26,48 +26,48 @@ impl Neighbourhood {
 
 /// The places that each owner has taken. Owners without a place are not kept.
 #[derive(Debug)]
-pub struct Places<K: Ord> {
+pub struct OwnerSlots<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
 /// One place, free again when dropped.
 #[derive(Debug)]
-pub struct Place<K: Ord> {
+pub struct OwnerSlot<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
     owner: K,
 }
 
-impl<K: Ord> Default for Places<K> {
+impl<K: Ord> Default for OwnerSlots<K> {
     fn default() -> Self {
         Self { taken: Arc::default() }
     }
 }
 
-impl<K: Ord + Clone> Places<K> {
+impl<K: Ord + Clone> OwnerSlots<K> {
     /// Takes a place; `None` if the owner has `most` already.
-    pub fn take(&self, owner: K, most: usize) -> Option<Place<K>> {
+    pub fn take(&self, owner: K, most: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let count = taken.get(&owner).copied().unwrap_or_default();
         if most <= count {
             return None;
         }
         taken.insert(owner.clone(), count + 1);
-        Some(Place { taken: Arc::clone(&self.taken), owner })
+        Some(OwnerSlot { taken: Arc::clone(&self.taken), owner })
     }
 
     /// Takes one of `all` places for the one of `owners` that has the fewest. An owner gets up to
     /// `most`, and only while it has fewer than are free: so the busy ones leave some to others.
-    pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<Place<K>> {
+    pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let free = all.saturating_sub(taken.values().sum());
         let counted = owners.iter().map(|owner| (taken.get(owner).copied().unwrap_or_default(), owner));
         let (count, owner) = counted.min().filter(|(count, _)| *count < most.min(free))?;
         taken.insert(owner.clone(), count + 1);
-        Some(Place { taken: Arc::clone(&self.taken), owner: owner.clone() })
+        Some(OwnerSlot { taken: Arc::clone(&self.taken), owner: owner.clone() })
     }
 }
 
-impl<K: Ord> Drop for Place<K> {
+impl<K: Ord> Drop for OwnerSlot<K> {
     fn drop(&mut self) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(count) = taken.get_mut(&self.owner) {
@@ -85,17 +85,17 @@ mod tests {
 
     #[test]
     fn a_dropped_place_is_free_again() {
-        let places = Places::default();
+        let slots = OwnerSlots::default();
         let address = Neighbourhood::of(IpAddr::from([198, 51, 100, 1]));
-        let first = places.take(address, 2);
-        let second = places.take(address, 2);
+        let first = slots.take(address, 2);
+        let second = slots.take(address, 2);
         assert!(first.is_some() && second.is_some());
-        assert!(places.take(address, 2).is_none());
-        assert!(places.take(Neighbourhood::of(IpAddr::from([198, 51, 100, 2])), 2).is_some());
+        assert!(slots.take(address, 2).is_none());
+        assert!(slots.take(Neighbourhood::of(IpAddr::from([198, 51, 100, 2])), 2).is_some());
         drop(first);
-        assert!(places.take(address, 2).is_some());
+        assert!(slots.take(address, 2).is_some());
         drop(second);
-        assert!(places.taken.lock().unwrap().is_empty(), "sources without a place are not kept");
+        assert!(slots.taken.lock().unwrap().is_empty(), "sources without a place are not kept");
     }
 
     #[test]

@@ -40,7 +40,7 @@ mod searches;
 mod server;
 mod sign_in_reporter;
 mod sign_ins;
-mod spare;
+mod spare_slot;
 mod stall;
 mod streams;
 #[cfg(test)]
@@ -52,7 +52,7 @@ mod write;
 use api_types::csv;
 pub use app::Config;
 pub use auth::{LocalToken, NotALocalToken};
-pub use connections::{Place, Places};
+pub use connections::{OwnerSlot, OwnerSlots};
 pub use console::{ConsoleFile, ConsoleFiles};
 pub use dto::compute::escape_for_display;
 pub use dto::entry::entry;

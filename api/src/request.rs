@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 
 use crate::error::{ApiError, Code};
 use crate::limits::Limits;
-use crate::spare::Spare;
+use crate::spare_slot::SpareSlot;
 use crate::stall::StallExemption;
 
 /// The connection of a request; the accept loop adds it as an extension.
@@ -31,7 +31,7 @@ pub(crate) struct Connection {
     /// Notified to close the connection at once, if its client reads an event stream too slowly.
     pub(crate) cut: Arc<Notify>,
     /// Its place, if that is one of the spare ones.
-    pub(crate) spare: Option<Arc<Spare>>,
+    pub(crate) spare_slot: Option<Arc<SpareSlot>>,
     /// Lifts the connection's time limit for writes.
     pub(crate) stall_exemption: StallExemption,
 }

@@ -26,13 +26,13 @@ use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
 use crate::auth::{Cookie, ServerNames};
-use crate::connections::{Neighbourhood, Places};
+use crate::connections::{Neighbourhood, OwnerSlots};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::Connection;
 use crate::routes;
 use crate::sign_in_reporter::SignInReporter;
-use crate::spare::Spares;
+use crate::spare_slot::SpareSlots;
 use crate::stall::{StallExemption, StallGuard};
 use crate::tls::{self, Transport, TransportError};
 
@@ -209,7 +209,7 @@ impl AcceptLoop {
     {
         // This machine has places of its own, so that strangers cannot hold up its command line.
         let [local, remote_permits] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
-        let (places, mut spares) = (Places::default(), Spares::default());
+        let (slots, mut spare_slots) = (OwnerSlots::default(), SpareSlots::default());
         loop {
             let accepted = tokio::select! {
                 accepted = accept(&listener) => accepted,
@@ -218,12 +218,12 @@ impl AcceptLoop {
             let Some((socket, remote)) = accepted else { continue };
             let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
             let permit = Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
-            let place =
-                places.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
-            let held = permit.ok().zip(place);
-            let spare =
-                (held.is_none() && is_local).then(|| spares.take(self.limits.spare_connections)).flatten();
-            if held.is_none() && spare.is_none() {
+            let slot =
+                slots.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
+            let held = permit.ok().zip(slot);
+            let spare_slot =
+                (held.is_none() && is_local).then(|| spare_slots.take(self.limits.spare_connections)).flatten();
+            if held.is_none() && spare_slot.is_none() {
                 app.count_refused(remote);
                 continue;
             }
@@ -234,16 +234,16 @@ impl AcceptLoop {
                     remote,
                     is_local,
                     cut: Arc::new(Notify::new()),
-                    spare: spare.clone(),
+                    spare_slot: spare_slot.clone(),
                     stall_exemption: StallExemption::default(),
                 };
                 let served = accept_loop.accept_tls(socket, known, service);
-                let Some(spare) = spare else { return served.await };
+                let Some(spare_slot) = spare_slot else { return served.await };
                 tokio::select! {
                     () = served => {}
-                    () = spare.evicted() => {}
+                    () = spare_slot.evicted() => {}
                 }
-                if !spare.is_kept() {
+                if !spare_slot.is_kept() {
                     app.count_refused(remote);
                 }
             }));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use log_format::ids::{CredentialId, UserId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::connections::{Place, Places};
+use crate::connections::{OwnerSlot, OwnerSlots};
 use crate::limits::Limits;
 
 /// The caller for which a stream counts.
@@ -22,10 +22,10 @@ pub(crate) enum StreamOwner {
 
 /// Keeps a stream counted until it is dropped.
 #[derive(Debug, Default)]
-pub(crate) struct StreamPlace {
+pub(crate) struct StreamSlot {
     _of_host: Option<OwnedSemaphorePermit>,
-    _of_partition: Option<Place<String>>,
-    _of_owner: Option<Place<CredentialId>>,
+    _of_partition: Option<OwnerSlot<String>>,
+    _of_owner: Option<OwnerSlot<CredentialId>>,
 }
 
 /// The open streams.
@@ -34,8 +34,8 @@ pub(crate) struct Streams {
     limits: Limits,
     of_command_line: Arc<Semaphore>,
     of_provider: Arc<Semaphore>,
-    by_partition: Places<String>,
-    by_owner: Places<CredentialId>,
+    by_partition: OwnerSlots<String>,
+    by_owner: OwnerSlots<CredentialId>,
 }
 
 impl Streams {
@@ -47,13 +47,13 @@ impl Streams {
     }
 
     /// Takes a place; `None` if the owner, its partitions or the host have none left.
-    pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamPlace> {
+    pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamSlot> {
         let Limits { streams_per_session, streams_per_partition, customer_streams, .. } = self.limits;
-        let one_of = |places: &Arc<Semaphore>| Arc::clone(places).try_acquire_owned().ok();
+        let one_of = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
         let (id, most, partitions) = match owner {
             StreamOwner::CommandLine => {
                 let _of_host = Some(one_of(&self.of_command_line)?);
-                return Some(StreamPlace { _of_host, ..StreamPlace::default() });
+                return Some(StreamSlot { _of_host, ..StreamSlot::default() });
             }
             StreamOwner::OneTimeSession(session) => (session, streams_per_session, Vec::new()),
             // More sessions and tokens give a user no more of the host's places.
@@ -64,10 +64,10 @@ impl Streams {
         let _of_owner = Some(self.by_owner.take(id, most)?);
         if partitions.is_empty() {
             let _of_host = Some(one_of(&self.of_provider)?);
-            return Some(StreamPlace { _of_host, _of_partition: None, _of_owner });
+            return Some(StreamSlot { _of_host, _of_partition: None, _of_owner });
         }
         let share = self.by_partition.take_share(&partitions, streams_per_partition, customer_streams)?;
-        Some(StreamPlace { _of_host: None, _of_partition: Some(share), _of_owner })
+        Some(StreamSlot { _of_host: None, _of_partition: Some(share), _of_owner })
     }
 }
 

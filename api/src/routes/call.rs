@@ -16,7 +16,7 @@ use crate::error::{ApiError, Code};
 use crate::pages::Pages;
 use crate::rate_limit::Act;
 use crate::request::Request;
-use crate::streams::{StreamOwner, StreamPlace};
+use crate::streams::{StreamOwner, StreamSlot};
 use crate::write::IdempotentWrite;
 
 /// The values of a path's braces, by the names in the braces.
@@ -35,7 +35,7 @@ pub(crate) struct Call {
     /// Whether random bytes stand in for the body.
     is_body_secret: bool,
     /// How long the answer may wait for its work, and the place that it takes meanwhile.
-    wait: Option<(Duration, StreamPlace)>,
+    wait: Option<(Duration, StreamSlot)>,
     /// The list that it reads.
     pub(super) pages: Pages,
     /// The entry that its `If-Match` names.
@@ -106,7 +106,7 @@ impl Call {
     }
 
     /// Takes one of the caller's places for streams.
-    pub(super) fn stream_place(&self) -> Result<StreamPlace, ApiError> {
+    pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
         let (credential, rights) = (self.caller()?.pass.credential, self.rights()?);
         let owner = match rights.user {
             Some(user) => StreamOwner::User(user, rights.customer_partitions()),
@@ -189,7 +189,7 @@ impl Call {
             self.open_pages()?;
         }
         if let Some(typed) = route.can_wait.then(|| self.take_parameter("wait")).flatten() {
-            self.wait = Some((super::waiting::parse(&typed)?, self.stream_place()?));
+            self.wait = Some((super::waiting::parse(&typed)?, self.stream_slot()?));
         }
         if let Some(typed) = route.names_harm.then(|| self.take_parameter("confirm")).flatten() {
             self.is_confirmed =

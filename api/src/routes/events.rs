@@ -120,7 +120,7 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
     if topics == BTreeSet::from([Topic::Entry]) {
         call.rights()?.require_in_own(Privilege::LogRead)?;
     }
-    let (pass, places) = (call.pass()?, call.stream_place()?);
+    let (pass, slot) = (call.pass()?, call.stream_slot()?);
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
         pass,
@@ -134,7 +134,7 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
     };
     let resume = call.request.header(LAST_EVENT_ID).map(str::to_owned);
     tokio::spawn(async move {
-        let _places = places;
+        let _slot = slot;
         // The client left, reads too slowly or has signed out, or the host stops: each is an
         // ordinary end.
         let Err(Ended) = stream.run(resume).await;

@@ -190,7 +190,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
     let named = if is_monitoring { Ok(()) } else { names().check(&request.headers, &app.certificates) };
-    let result = match check_place(&app, &request).and(named) {
+    let result = match check_spare_slot(&app, &request).and(named) {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,
         Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => {
@@ -212,10 +212,10 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
 }
 
 /// A spare place serves only the command line and the monitoring of this machine.
-fn check_place(app: &App, request: &Request) -> Result<(), ApiError> {
-    let Some(spare) = &request.connection.spare else { return Ok(()) };
+fn check_spare_slot(app: &App, request: &Request) -> Result<(), ApiError> {
+    let Some(spare_slot) = &request.connection.spare_slot else { return Ok(()) };
     if app.auth.is_command_line(&request.headers) || app.auth.is_monitoring(&request.headers) {
-        spare.keep();
+        spare_slot.keep();
         return Ok(());
     }
     let advice = "too many connections from this machine are open; close some, or try again";

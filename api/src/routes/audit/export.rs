@@ -64,7 +64,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let asked: ExportQuery = call.query()?;
     let resumed = call.request.header(LAST_EVENT_ID).map(parse_last_id).transpose()?;
     query.from = query.from.max(resumed.or(asked.from.map(LogIndex::new)).unwrap_or_default());
-    let (pass, place) = (call.pass()?, call.stream_place()?);
+    let (pass, slot) = (call.pass()?, call.stream_slot()?);
     let (contents, format) = if asked.format.as_deref() == Some("proof") {
         (Contents::Proof(proof(&call, query, &asked)?), Format::Jsonl)
     } else {
@@ -75,7 +75,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let (out, mut pieces) = mpsc::channel(1);
     let export = Export { app: Arc::clone(&call.app), pass, out };
     tokio::spawn(async move {
-        let _place = place;
+        let _slot = slot;
         export.run(contents).await;
     });
     let mut response =

@@ -169,7 +169,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
     let query: ImportQuery = call.query()?;
     let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
     let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
-    let place = call.stream_place()?;
+    let slot = call.stream_slot()?;
     let (manifest, first_bytes) = read_head(parts).await?;
     let card = card_for(manifest.as_ref().is_none_or(|own| !own.cards.is_empty()), wanted, query.isolated)?;
     let new = incoming_server(&query, manifest.as_ref(), card.clone())?;
@@ -190,7 +190,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<VpsTaskSt
     let job = job.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     started.dropped =
         original.map(|_| dropped_in(&app, &started, &given, is_owner_chosen)).unwrap_or_default();
-    drop(place);
+    drop(slot);
     let rest = std::mem::replace(parts, stream::empty().boxed());
     *parts = stream::iter([Ok(Bytes::from(first_bytes))]).chain(rest).boxed();
     match fill_volume(call, job, manifest.is_some(), parts).await {

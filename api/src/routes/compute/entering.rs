@@ -17,7 +17,7 @@ use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;
 use crate::routes::call::Call;
 use crate::stall::StallExemption;
-use crate::streams::StreamPlace;
+use crate::streams::StreamSlot;
 use crate::write::IdempotentWrite;
 
 /// How often the rights of an open session are checked while the log does not change.
@@ -41,7 +41,7 @@ pub(super) struct ServerAccess {
     pass: VerifiedCredential,
     write: IdempotentWrite,
     stall_exemption: StallExemption,
-    _place: StreamPlace,
+    _slot: StreamSlot,
 }
 
 impl ServerAccess {
@@ -74,11 +74,11 @@ impl ServerAccess {
         // A request with a repeated Idempotency-Key must not open a second session without an audit
         // record of its own.
         call.hide_body()?;
-        let (pass, write, _place) = (call.pass()?, call.write()?, call.stream_place()?);
+        let (pass, write, _slot) = (call.pass()?, call.write()?, call.stream_slot()?);
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
         let (app, privilege) = (Arc::clone(&call.app), Privilege::VpsEnter);
-        Ok(Self { app, vps, partition, host, privilege, pass, write, stall_exemption, _place })
+        Ok(Self { app, vps, partition, host, privilege, pass, write, stall_exemption, _slot })
     }
 
     /// For an access that needs another privilege than `vps.enter`.

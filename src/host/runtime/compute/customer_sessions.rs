@@ -1,7 +1,7 @@
 //! Shares the engine service's sessions among the customers' servers of this host. The service
 //! takes 64, and 16 in one server; the rest stays for the provider.
 
-use api::{Place, Places};
+use api::{OwnerSlot, OwnerSlots};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::VpsId;
 
@@ -13,14 +13,14 @@ const MAX_PER_SERVER: usize = 14;
 /// The open commands, shells, logs and copies in customers' servers.
 #[derive(Default)]
 pub(super) struct CustomerSessions {
-    by_server: Places<VpsId>,
-    by_partition: Places<String>,
+    by_server: OwnerSlots<VpsId>,
+    by_partition: OwnerSlots<String>,
 }
 
 /// Keeps a session counted until it is dropped.
 pub(super) struct SessionPermit {
-    _of_server: Place<VpsId>,
-    _of_partition: Place<String>,
+    _of_server: OwnerSlot<VpsId>,
+    _of_partition: OwnerSlot<String>,
 }
 
 impl CustomerSessions {

@@ -118,7 +118,7 @@ pub(super) async fn ask(
     question: CallQuestion,
 ) -> Result<CallAnswer, ApiError> {
     call.catch_up_with_log().await;
-    let (app, _place) = (Arc::clone(&call.app), call.stream_place()?);
+    let (app, _slot) = (Arc::clone(&call.app), call.stream_slot()?);
     let limit =
         if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));

@@ -12,12 +12,12 @@ use tokio::sync::Notify;
 
 /// One spare place, free again when its connection drops it.
 #[derive(Debug, Default)]
-pub(crate) struct Spare {
+pub(crate) struct SpareSlot {
     is_kept: AtomicBool,
     evicted: Notify,
 }
 
-impl Spare {
+impl SpareSlot {
     /// Ends the trial: the connection has brought a token.
     pub(crate) fn keep(&self) {
         self.is_kept.store(true, Ordering::Relaxed);
@@ -35,22 +35,22 @@ impl Spare {
 
 /// The spare places that are taken, the oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Spares(VecDeque<Weak<Spare>>);
+pub(crate) struct SpareSlots(VecDeque<Weak<SpareSlot>>);
 
-impl Spares {
+impl SpareSlots {
     /// Takes one of `most` places; `None` if connections with a token have them all.
-    pub(crate) fn take(&mut self, most: usize) -> Option<Arc<Spare>> {
-        self.0.retain(|spare| 0 < spare.strong_count());
+    pub(crate) fn take(&mut self, most: usize) -> Option<Arc<SpareSlot>> {
+        self.0.retain(|spare_slot| 0 < spare_slot.strong_count());
         if most <= self.0.len() {
             let oldest =
-                self.0.iter().position(|spare| spare.upgrade().is_none_or(|spare| !spare.is_kept()))?;
-            if let Some(spare) = self.0.remove(oldest).and_then(|spare| spare.upgrade()) {
-                spare.evicted.notify_one();
+                self.0.iter().position(|spare_slot| spare_slot.upgrade().is_none_or(|spare_slot| !spare_slot.is_kept()))?;
+            if let Some(spare_slot) = self.0.remove(oldest).and_then(|spare_slot| spare_slot.upgrade()) {
+                spare_slot.evicted.notify_one();
             }
         }
-        let spare = Arc::default();
-        self.0.push_back(Arc::downgrade(&spare));
-        Some(spare)
+        let spare_slot = Arc::default();
+        self.0.push_back(Arc::downgrade(&spare_slot));
+        Some(spare_slot)
     }
 }
 
@@ -60,11 +60,11 @@ mod tests {
 
     #[test]
     fn a_connection_with_a_token_keeps_its_place() {
-        let mut spares = Spares::default();
-        let kept = spares.take(1).unwrap();
+        let mut spare_slots = SpareSlots::default();
+        let kept = spare_slots.take(1).unwrap();
         kept.keep();
-        assert!(spares.take(1).is_none());
+        assert!(spare_slots.take(1).is_none());
         drop(kept);
-        assert!(spares.take(1).is_some());
+        assert!(spare_slots.take(1).is_some());
     }
 }
