@@ -360,7 +360,7 @@ fn without_name(problem: &Problem) -> Option<&str> {
 /// The rules' `source` is an `address` in this API, also within the items of a batch.
 fn in_api_words(text: &str) -> String {
     match text.split_once("source") {
-        Some((place, rest)) if place.is_empty() || place.ends_with("].") => format!("{place}address{rest}"),
+        Some((field_prefix, rest)) if field_prefix.is_empty() || field_prefix.ends_with("].") => format!("{field_prefix}address{rest}"),
         Some(_) | None => text.to_owned(),
     }
 }

@@ -75,8 +75,8 @@ pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &Cluster
     if let Topic::Incident { ordinal } = message.topic {
         return of_event((message.index, ordinal.into()), entry?, cluster);
     }
-    if let Topic::Alerts { ordinal, place } = message.topic {
-        return of_alert((message.index, ordinal, place?), entry?, cluster);
+    if let Topic::Alerts { ordinal, place: position } = message.topic {
+        return of_alert((message.index, ordinal, position?), entry?, cluster);
     }
     of_failure(&message.topic, message.queued_at, cluster)
 }
@@ -115,11 +115,11 @@ pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
 
 /// The incident of the event at this index and ordinal, if it is one.
 pub(crate) fn of_event(
-    place: (LogIndex, usize),
+    position: (LogIndex, usize),
     envelope: &Envelope,
     cluster: &ClusterView,
 ) -> Option<Incident> {
-    let (index, ordinal) = place;
+    let (index, ordinal) = position;
     let found = incident(&envelope.events.get(ordinal)?.event, &|host| name_of(host, cluster));
     let incidents::Incident { kind, host, address, text } = found?;
     Some(Incident {
@@ -135,8 +135,8 @@ pub(crate) fn of_event(
 }
 
 /// The beginning of an alert has the alert's kind as its type.
-fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
-    let ((index, ordinal, place), at) = (place, envelope.accepted_at);
+fn of_alert(position: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
+    let ((index, ordinal, position), at) = (position, envelope.accepted_at);
     let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };
     let (alerts, ended_at) = if let MailEvent::AlertsRaised(raised) = &**event {
         (&raised.alerts, None)
@@ -145,14 +145,14 @@ fn of_alert(place: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterV
     } else {
         return None;
     };
-    let found = alerts.get(usize::from(place))?;
+    let found = alerts.get(usize::from(position))?;
     let host = found.host.map(|host| HostName { id: host.to_string(), name: name_of(host, cluster) });
     let alert = for_reader(found, host, ended_at, |_| true);
     let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
     let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
     let back = is_back.then(|| format!("{} answers again", alert.subject.name));
     let incident =
-        Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{place}"), at, cluster) };
+        Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{position}"), at, cluster) };
     Some(match back {
         Some(text) => Incident { kind: IncidentKind::HostActive.name().to_owned(), text, ..incident },
         None => incident,

@@ -51,9 +51,9 @@ impl Orders {
         applied: LogIndex,
     ) -> Result<Pages, ApiError> {
         let mut orders = lock(&self.0);
-        let place = as_of
+        let position = as_of
             .and_then(|as_of| orders.iter().rposition(|own| own.list == list && own.as_of.contains(&as_of)));
-        let order = place.and_then(|place| orders.remove(place));
+        let order = position.and_then(|position| orders.remove(position));
         let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
         orders.extend(order);
         if held.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
@@ -71,8 +71,8 @@ impl Orders {
             .enumerate()
             .filter(|(_, own)| own.list == list)
             .max_by_key(|(_, own)| *own.as_of.end());
-        let same = last.filter(|(_, own)| *own.rows == *rows).map(|(place, _)| place);
-        let order = match same.and_then(|place| orders.remove(place)) {
+        let same = last.filter(|(_, own)| *own.rows == *rows).map(|(position, _)| position);
+        let order = match same.and_then(|position| orders.remove(position)) {
             Some(same) => {
                 Order { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
             }

@@ -128,8 +128,8 @@ impl IdempotentWrite {
     }
 
     /// The identity of one part, for a write that needs several commands.
-    pub(crate) fn part(&self, place: usize) -> Self {
-        self.part_named(&u64::try_from(place).unwrap_or(u64::MAX).to_be_bytes())
+    pub(crate) fn part(&self, position: usize) -> Self {
+        self.part_named(&u64::try_from(position).unwrap_or(u64::MAX).to_be_bytes())
     }
 
     /// The same for parts whose places may differ when the request is repeated.

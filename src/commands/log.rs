@@ -110,15 +110,15 @@ pub(super) enum Until {
 
 /// Reads a log index, or the last instant of a time.
 pub(super) fn until(text: &str) -> Result<Until, String> {
-    place(text, when::end)
+    parse_position(text, when::end)
 }
 
 /// Reads a log index, or the first instant of a time.
 pub(super) fn since(text: &str) -> Result<Until, String> {
-    place(text, when::beginning)
+    parse_position(text, when::beginning)
 }
 
-fn place(text: &str, time: fn(&str) -> Result<Timestamp, String>) -> Result<Until, String> {
+fn parse_position(text: &str, time: fn(&str) -> Result<Timestamp, String>) -> Result<Until, String> {
     if let Ok(index) = text.parse() {
         return Ok(Until::Index(LogIndex::new(index)));
     }

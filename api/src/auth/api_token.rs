@@ -39,9 +39,9 @@ mod tests {
         let (id, token) = draw_token(CommandId::new([3; 16]), &crate::tests::random()).unwrap();
         assert_eq!(token.split('_').map(str::len).collect::<Vec<_>>(), [4, 8, 49]);
         assert_eq!(find_tokens(format!("TOKEN='{token}'\nplsd_ž").as_bytes()), [id]);
-        for (place, bit) in (0..LENGTH).flat_map(|place| (0..8).map(move |bit| (place, bit))) {
+        for (position, bit) in (0..LENGTH).flat_map(|position| (0..8).map(move |bit| (position, bit))) {
             let mut bytes = token.clone().into_bytes();
-            bytes[place] ^= 1 << bit;
+            bytes[position] ^= 1 << bit;
             assert_eq!(find_tokens(&bytes), []);
         }
     }

@@ -68,8 +68,8 @@ impl OneTimePasswords {
 
     fn take(&self, hash: &Hash) -> Option<Pending> {
         let mut pending = lock(&self.pending);
-        let place = pending.iter().position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
-        pending.remove(place)
+        let position = pending.iter().position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
+        pending.remove(position)
     }
 }
 

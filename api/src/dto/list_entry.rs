@@ -33,10 +33,10 @@ pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
 }
 
 /// Reads the entry; `place` is the prefix of its field names.
-pub(crate) fn posted_item(posted: &PostItem, place: &str) -> Result<ListItem, ApiError> {
+pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
     let PostItem { network, seconds, note } = posted;
     Ok(ListItem {
-        network: parse_network(&format!("{place}network"), network)?,
+        network: parse_network(&format!("{field_prefix}network"), network)?,
         expiry: seconds.map_or(Expiry::Never, Expiry::After),
         note: Text::note(note),
     })

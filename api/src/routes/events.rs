@@ -209,7 +209,7 @@ impl EventStream {
         let Some(text) = resume else { return Ok(applied) };
         // An index that this cluster has not reached comes from another cluster.
         let last = self.app.ports.reads.cluster().commit.max(applied);
-        match place(&text).filter(|(index, _)| *index <= last) {
+        match parse_event_id(&text).filter(|(index, _)| *index <= last) {
             Some((index, None)) => Ok(index),
             Some((index, Some(ordinal))) => {
                 self.seen = Some(Position { index, ordinal });
@@ -349,7 +349,7 @@ impl EventStream {
 }
 
 /// Reads an id: an entry, and an event within it unless it was the last.
-fn place(id: &str) -> Option<(LogIndex, Option<u16>)> {
+fn parse_event_id(id: &str) -> Option<(LogIndex, Option<u16>)> {
     let (index, ordinal) = match id.split_once('.') {
         Some((index, ordinal)) => (index, Some(ordinal.parse().ok()?)),
         None => (id, None),

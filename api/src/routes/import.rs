@@ -90,12 +90,12 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 async fn write_in_batches(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
     let mut last_index = None;
     let mut written = 0;
-    for (place, batch) in file.entries.chunks(MAX_LISTED).enumerate() {
+    for (position, batch) in file.entries.chunks(MAX_LISTED).enumerate() {
         let items = changed_items(app, file.list, batch);
         let count = items.len();
         if 0 < count {
             let command = CommandBody::ListNetworks { list: file.list, items };
-            let submitted = write.part(place).submit(&app.ports, command).await;
+            let submitted = write.part(position).submit(&app.ports, command).await;
             last_index = Some(submitted.map_err(|error| with_progress(error, written))?.get());
             written += count;
         }

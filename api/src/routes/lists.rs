@@ -88,7 +88,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostListed { items, confirm } = call.json().await?;
     check_length(items.len(), "import them as a file")?;
     let items =
-        items.iter().enumerate().map(|(place, posted)| posted_item(posted, &format!("items[{place}].")));
+        items.iter().enumerate().map(|(position, posted)| posted_item(posted, &format!("items[{position}].")));
     let mut items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
     keep_notes(&call.app.clone(), list, &mut items).await;
     if !confirm && list == AddressList::Deny {
@@ -167,8 +167,8 @@ async fn remove_several(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let PostRemoved { items, confirm } = call.json().await?;
     check_length(items.len(), "remove them in several requests")?;
-    let read = |(place, item): (usize, &PostRemovedItem)| {
-        parse_network(&format!("items[{place}].network"), &item.network)
+    let read = |(position, item): (usize, &PostRemovedItem)| {
+        parse_network(&format!("items[{position}].network"), &item.network)
     };
     let networks = items.iter().enumerate().map(read).collect::<Result<Vec<IpNet>, ApiError>>()?;
     if !confirm && list == AddressList::Allow {

@@ -70,10 +70,10 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
     let here = Vec::from_iter(chosen.iter().filter(|began| began.host == this).map(|began| began.session));
     if here.len() < chosen.len() {
         let write = call.write()?;
-        for (place, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
+        for (position, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
             let sessions = part.iter().map(|began| began.session).collect();
             let ended = SessionsEnded { sessions, cause: SessionEnd::Revoked, by: call.actor()? };
-            write.part(place).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
+            write.part(position).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
         }
     }
     // The log may not have heard of the newest ones yet.

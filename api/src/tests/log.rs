@@ -42,12 +42,12 @@ async fn pages_continue_in_both_orders() {
     let (client, last) = (host.local(), host.world.applied().get());
     for (sort, parameter) in [("-index", "until"), ("index", "since")] {
         let mut seen = Vec::new();
-        let mut place = String::new();
+        let mut position = String::new();
         loop {
-            let found = entries(&client, &format!("?per=2&sort={sort}{place}")).await;
+            let found = entries(&client, &format!("?per=2&sort={sort}{position}")).await;
             seen.extend(indexes(&found));
             let Some(next) = found["next"].as_u64() else { break };
-            place = format!("&{parameter}={next}");
+            position = format!("&{parameter}={next}");
         }
         if sort == "-index" {
             seen.reverse();

@@ -77,9 +77,9 @@ async fn a_batch_is_blocked_together_and_names_a_refused_item() {
     let again = client.post("/api/v1/blocks/batch", &posted).await;
     assert_eq!((again.json(), host.world.applied()), (first.json(), applied), "nothing new was written");
     let listed = client.get("/api/v1/blocks?sort=address").await.json();
-    for (place, address) in ["192.0.2.1", "192.0.2.2"].into_iter().enumerate() {
-        let row = &listed["items"][place];
-        assert_eq!((&row["address"], &row["block_id"]), (&json!(address), &first.json()["block_ids"][place]));
+    for (position, address) in ["192.0.2.1", "192.0.2.2"].into_iter().enumerate() {
+        let row = &listed["items"][position];
+        assert_eq!((&row["address"], &row["block_id"]), (&json!(address), &first.json()["block_ids"][position]));
     }
     let client = host.local();
     for (items, status, code, field) in [

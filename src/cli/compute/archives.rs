@@ -9,7 +9,7 @@ mod guard;
 mod mounts;
 mod old_machine;
 mod passes;
-mod place;
+mod placement;
 mod record;
 mod script;
 mod survey;
@@ -316,7 +316,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
 }
 
 fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(), Failure> {
-    let vps = place::read_server(&arguments.host, name)?;
+    let vps = placement::read_server(&arguments.host, name)?;
     let is_on = vps.wanted == WantedState::Running && vps.template == ImportResult::ORIGIN;
     if is_on && arguments.switch_off && !arguments.dry_run {
         return switch_over::resume(arguments, &vps, old);

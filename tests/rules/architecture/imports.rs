@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// A module's place, from the crate's root on: `["runtime", "firewall", "worker"]`.
-type Place = Vec<String>;
+type ModulePath = Vec<String>;
 
 /// The source files of a module and everything below it, by place.
 #[derive(Debug, Default)]
-pub(super) struct Modules(BTreeMap<Place, Vec<String>>);
+pub(super) struct Modules(BTreeMap<ModulePath, Vec<String>>);
 
 impl Modules {
     /// Reads `source/name.rs` and the folder `source/name`.
@@ -29,7 +29,7 @@ impl Modules {
         modules
     }
 
-    fn read_file(&mut self, path: &Path, place: Place) {
+    fn read_file(&mut self, path: &Path, place: ModulePath) {
         self.add(&place, &std::fs::read_to_string(path).expect("read a module"));
         let is_in_its_folder = path.ends_with("lib.rs") || path.ends_with("mod.rs");
         let folder = if is_in_its_folder { path.with_file_name("") } else { path.with_extension("") };
@@ -65,7 +65,7 @@ impl Modules {
     /// A circle between the modules directly below one, each with all that is in its folder. What
     /// that module itself imports and passes on counts as the module that it comes from.
     pub(super) fn circle_below(&self, top: &[&str]) -> Option<String> {
-        let top = Place::from_iter(top.iter().map(ToString::to_string));
+        let top = ModulePath::from_iter(top.iter().map(ToString::to_string));
         let child = |path: &[String]| path.strip_prefix(top.as_slice())?.first().cloned();
         let passed_on = paths(&self.0[&top], &top).into_iter();
         let origins =
@@ -83,7 +83,7 @@ impl Modules {
     }
 
     /// The module that a path leads to or into.
-    fn module_of(&self, path: &[String]) -> Option<&Place> {
+    fn module_of(&self, path: &[String]) -> Option<&ModulePath> {
         let prefixes = (1..=path.len()).rev().map(|length| &path[..length]);
         prefixes.into_iter().find_map(|prefix| self.0.get_key_value(prefix)).map(|(place, _)| place)
     }
@@ -205,7 +205,7 @@ fn children(tokens: &[String]) -> BTreeSet<&str> {
 }
 
 /// Every path to something of this crate, from its root on, whether imported or written out.
-fn paths(tokens: &[String], place: &Place) -> Vec<Place> {
+fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
     let children = children(tokens);
     let (mut found, mut here, mut depth, mut inline) = (Vec::new(), place.clone(), 0, Vec::new());
     let mut at = 0;
@@ -250,12 +250,12 @@ fn paths(tokens: &[String], place: &Place) -> Vec<Place> {
 }
 
 /// The paths of a `use` tree: `a::{b, c::{self, d}}` has three.
-fn branches(tree: &[String]) -> Vec<Place> {
+fn branches(tree: &[String]) -> Vec<ModulePath> {
     let Some(open) = tree.iter().position(|token| token == "{") else {
         let names = tree.iter().take_while(|token| *token != "as").filter(|token| is_name(token));
         return vec![names.cloned().collect()];
     };
-    let stem: Place = tree[..open].iter().filter(|token| is_name(token)).cloned().collect();
+    let stem: ModulePath = tree[..open].iter().filter(|token| is_name(token)).cloned().collect();
     let inner = &tree[open + 1..tree.len() - 1];
     let inner = split(inner).into_iter().filter(|part| !part.is_empty()).flat_map(branches);
     inner
@@ -268,7 +268,7 @@ fn branches(tree: &[String]) -> Vec<Place> {
 
 /// A path from the crate's root on; `None`: it leads to another crate, or to a name of this
 /// module's own.
-fn absolute(path: &[String], here: &Place, children: &BTreeSet<&str>) -> Option<Place> {
+fn absolute(path: &[String], here: &ModulePath, children: &BTreeSet<&str>) -> Option<ModulePath> {
     let (first, rest) = path.split_first()?;
     match first.as_str() {
         "crate" => Some(rest.to_vec()),

@@ -152,7 +152,7 @@ impl File {
     /// jails, so a denial gets the latest end.
     fn take(&mut self, line: usize, entry: FileEntry) {
         let network = entry.network;
-        let Some((_, earlier)) = self.seen.get(&network).and_then(|place| self.entries.get_mut(*place))
+        let Some((_, earlier)) = self.seen.get(&network).and_then(|position| self.entries.get_mut(*position))
         else {
             self.seen.insert(network, self.entries.len());
             return self.entries.push((line, entry));

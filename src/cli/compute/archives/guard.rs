@@ -17,7 +17,7 @@ use ring::digest::{SHA256, digest};
 
 use super::facts::Facts;
 use super::old_machine::OldMachine;
-use super::{place, script};
+use super::{placement, script};
 
 /// A machine that has left the network returns if it has not seen its server within this time.
 pub(super) const START_TIME: Duration = Duration::from_secs(45);
@@ -70,7 +70,7 @@ impl Secrets {
 
 /// The first IPv4 address of a server that its old machine has too.
 pub(super) fn shared_address(facts: &Facts, vps: &Vps) -> Option<IpAddr> {
-    place::addresses_of(vps)
+    placement::addresses_of(vps)
         .into_iter()
         .find(|address| address.is_ipv4() && facts.card_with(*address).is_some())
 }
@@ -79,7 +79,7 @@ fn guard_script(facts: &Facts, vps: &Vps, waves: &[Vec<String>]) -> String {
     let address = shared_address(facts, vps);
     let card = address.and_then(|address| facts.card_with(address)).unwrap_or_default();
     let mut other_cards =
-        Vec::from_iter(place::addresses_of(vps).into_iter().filter_map(|held| facts.card_with(held)));
+        Vec::from_iter(placement::addresses_of(vps).into_iter().filter_map(|held| facts.card_with(held)));
     other_cards.retain(|other| *other != card);
     other_cards.dedup();
     let gateway =

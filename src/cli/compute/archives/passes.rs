@@ -21,7 +21,7 @@ use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
 use super::survey::{Survey, removals_text};
-use super::{Former, Import, place};
+use super::{Former, Import, placement};
 use crate::client::escaped;
 use crate::print::{counted, plain};
 use crate::progress::{Counted, clear_status_line};
@@ -132,7 +132,7 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
     let record = Record { excluded: arguments.exclude.iter().cloned().collect(), ..Record::default() };
     let source = Source::ask(old, record)?;
     let Source { facts, selection, .. } = &source;
-    let former_address = place::former_address(arguments, facts)?;
+    let former_address = placement::former_address(arguments, facts)?;
     let typed_address: Option<IpAddr> = arguments.address.as_ref().and_then(|typed| typed.parse().ok());
     let address = typed_address.or(former_address);
     let mut survey = source.begin_survey(arguments);
@@ -154,10 +154,10 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
         check: facts.sip.filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT)).map(Sip::check),
     };
     let url = arguments.url(&former);
-    let mut refusals = place::refusals(arguments, address, bytes)?;
+    let mut refusals = placement::refusals(arguments, address, bytes)?;
     // The leader names only its first cause, which would be one of those.
     if refusals.is_empty() {
-        refusals.extend(place::refusal_of_leader(&arguments.host, &url)?);
+        refusals.extend(placement::refusal_of_leader(&arguments.host, &url)?);
     }
     survey.refusals.extend(refusals);
     survey.present()?;
@@ -179,7 +179,7 @@ pub(super) struct FirstPass {
 /// Prints what the first pass has done, and waits for the test boot.
 pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
-    let vps = place::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
+    let vps = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
     println!("{}, with {} of memory", shown::format_location(&vps), format_bytes(vps.memory_bytes));
     let name = plain(&vps.name);
     if let Some(task) = &moved.test_boot {
@@ -261,14 +261,14 @@ pub(super) fn update_over_ssh<'a>(
     let source = Source::ask(old, record)?;
     let mut survey = source.begin_survey(arguments);
     survey.set_only_changes();
-    survey.add_addresses(&source.facts, &place::addresses_of(vps));
+    survey.add_addresses(&source.facts, &placement::addresses_of(vps));
     if !source.facts.programs.contains("find") {
         return survey.present().map(|()| None);
     }
     let (files, changes) = source.compare(host, &vps.name)?;
     survey.add_files(&source.facts, &files, &source.selection);
     survey.add_changes(&changes, changes.pass.bytes.min(files.bytes()), old.measure_rate());
-    survey.refusals.extend(place::disk_refusal(vps.disk_bytes, files.bytes()));
+    survey.refusals.extend(placement::disk_refusal(vps.disk_bytes, files.bytes()));
     survey.present()?;
     if arguments.dry_run {
         return Ok(None);
@@ -284,7 +284,7 @@ pub(super) fn start_if_alone(arguments: &Import, vps: &Vps, source: &Source<'_>)
     let name = plain(&vps.name);
     let old = source.old.name();
     let has_address =
-        place::addresses_of(vps).iter().any(|address| source.facts.card_with(*address).is_some());
+        placement::addresses_of(vps).iter().any(|address| source.facts.card_with(*address).is_some());
     if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
         return start(arguments, &vps.name);
     }

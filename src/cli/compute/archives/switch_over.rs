@@ -20,7 +20,7 @@ use super::passes::{Source, advice_for_silent_copy};
 use super::script::GUARD_FOLDER;
 use super::survey::advice_for_lost;
 use super::trial::{Finding, Trial};
-use super::{Import, place};
+use super::{Import, placement};
 use crate::ask::{send, send_empty};
 use crate::print::{self, plain};
 use crate::table::all_pages;
@@ -83,7 +83,7 @@ pub(super) fn resume(arguments: &Import, vps: &Vps, old: &OldMachine) -> Result<
     let boot_limit = is_checked(vps).then_some(MOST_BOOT_TIME);
     judge(host, vps, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
     let is_told =
-        place::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && ring(host, vps, address));
+        placement::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && ring(host, vps, address));
     if !is_told && old.order("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
@@ -208,7 +208,7 @@ impl Switch<'_> {
 
     fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
         let old = self.old();
-        if let Ok(vps) = place::read_server(self.host, &self.vps.name) {
+        if let Ok(vps) = placement::read_server(self.host, &self.vps.name) {
             output::push("servers", &vps);
             say(&format!("{}, and has passed its health check", shown::format_location(&vps)));
         }
@@ -288,7 +288,7 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
     let mut booted_at = None;
     let mut has_asked_for_call = false;
     loop {
-        let finding = place::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
+        let finding = placement::read_server(host, &vps.name).map_or(Finding::Absent, |vps| Finding::of(&vps));
         if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
         {
             require_no_signal()?;
