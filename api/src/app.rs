@@ -16,7 +16,7 @@ use crate::console::ConsoleFiles;
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::ports::{NoRandomness, Ports};
-use crate::rate_limit::{Act, RateLimitKey, RateLimiter};
+use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 use crate::request::RequestIds;
 use crate::searches::Searches;
 use crate::sign_ins::SignIns;
@@ -142,7 +142,7 @@ impl App {
     }
 
     /// Takes one of the rations of a user and of a customer's partitions, if one is left.
-    pub(crate) fn take(&self, act: Act, user: UserId, partitions: &[String]) -> bool {
+    pub(crate) fn take(&self, act: LimitedAction, user: UserId, partitions: &[String]) -> bool {
         lock(&self.rate_limiter).take_for(act, Some(user), partitions, self.clock())
     }
 

@@ -51,7 +51,7 @@ pub(crate) struct VerifiedCredential {
 pub(crate) struct Principal {
     /// The name in the log.
     pub(crate) name: String,
-    pub(crate) pass: VerifiedCredential,
+    pub(crate) verified_credential: VerifiedCredential,
     /// As they were when the request came.
     pub(crate) rights: Rights,
 }
@@ -66,20 +66,20 @@ impl VerifiedCredential {
     /// Asks the log what it opens.
     pub(crate) fn admit(self, app: &App) -> Result<Principal, ApiError> {
         if self.credential.kind == CredentialKind::LocalToken {
-            return Ok(Principal { name: auth::LOCAL.to_owned(), pass: self, rights: Rights::all() });
+            return Ok(Principal { name: auth::LOCAL.to_owned(), verified_credential: self, rights: Rights::all() });
         }
         let (now, views) = (app.ports.reads.now(), app.ports.reads.views());
         let rights = views.accounts.rights(&views.sessions, &self.credential, now)?;
         let user = rights.user.and_then(|id| views.accounts.user(id));
         let name = user.map_or(auth::ADMINISTRATOR, |user| &user.profile.email).to_owned();
-        Ok(Principal { name, pass: self, rights })
+        Ok(Principal { name, verified_credential: self, rights })
     }
 }
 
 impl Principal {
     /// The caller as commands name it.
     pub(crate) fn caller(&self) -> Caller {
-        Caller { credential: Some(self.pass.credential), ..auth::actor(&self.name).into() }
+        Caller { credential: Some(self.verified_credential.credential), ..auth::actor(&self.name).into() }
     }
 }
 
@@ -122,7 +122,7 @@ pub(crate) async fn authenticate(
         }
     };
     let caller = VerifiedCredential { credential: Credential { kind, id, address }, session }.admit(app)?;
-    if let Some((key, _)) = &caller.pass.session {
+    if let Some((key, _)) = &caller.verified_credential.session {
         if is_write {
             auth::check_token(&request.headers, key)?;
         }
@@ -135,7 +135,7 @@ pub(crate) async fn authenticate(
 /// Checks that a caller has a route's permission.
 pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), ApiError> {
     let privilege = match permission {
-        Permission::UseHostShell if caller.pass.credential.kind != CredentialKind::LocalToken => {
+        Permission::UseHostShell if caller.verified_credential.credential.kind != CredentialKind::LocalToken => {
             return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
         }
         Permission::Public | Permission::SignedIn | Permission::UseHostShell => return Ok(()),
@@ -169,7 +169,7 @@ pub(crate) fn check_freshness(
         && !caller.rights.reaches(projections::decide::SYSTEM))
         || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
     if is_personal && caller.rights.token.is_some() && STALE_AFTER <= app.ports.reads.cluster().staleness {
-        return Err(cut_off());
+        return Err(no_leader_error());
     }
     Ok(())
 }
@@ -182,7 +182,7 @@ pub(crate) fn refused_token<'a>(accounts: &'a Accounts, headers: &HeaderMap) -> 
 }
 
 /// A host without a leader cannot know what a user may do.
-pub(crate) fn cut_off() -> ApiError {
+pub(crate) fn no_leader_error() -> ApiError {
     let advice =
         "this host reaches no leader, so it cannot check users; use another host, or a one-time password";
     ApiError::new(Code::NoLeader, advice).retry_soon()

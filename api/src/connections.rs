@@ -9,9 +9,9 @@ const IPV6_SUBSCRIBER_BITS: u32 = 64;
 
 /// One source: an IPv4 address, or the /64 of an IPv6 address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Neighbourhood(IpAddr);
+pub(crate) struct SourcePrefix(IpAddr);
 
-impl Neighbourhood {
+impl SourcePrefix {
     /// The source of an address.
     pub(crate) fn of(address: IpAddr) -> Self {
         match address.to_canonical() {
@@ -86,12 +86,12 @@ mod tests {
     #[test]
     fn a_dropped_place_is_free_again() {
         let slots = OwnerSlots::default();
-        let address = Neighbourhood::of(IpAddr::from([198, 51, 100, 1]));
+        let address = SourcePrefix::of(IpAddr::from([198, 51, 100, 1]));
         let first = slots.take(address, 2);
         let second = slots.take(address, 2);
         assert!(first.is_some() && second.is_some());
         assert!(slots.take(address, 2).is_none());
-        assert!(slots.take(Neighbourhood::of(IpAddr::from([198, 51, 100, 2])), 2).is_some());
+        assert!(slots.take(SourcePrefix::of(IpAddr::from([198, 51, 100, 2])), 2).is_some());
         drop(first);
         assert!(slots.take(address, 2).is_some());
         drop(second);
@@ -102,6 +102,6 @@ mod tests {
     fn an_ipv4_address_written_as_ipv6_is_the_same_source() {
         let v4 = IpAddr::from([198, 51, 100, 1]);
         let mapped = IpAddr::from([0, 0, 0, 0, 0, 0xffff, 0xc633, 0x6401]);
-        assert_eq!(Neighbourhood::of(v4), Neighbourhood::of(mapped));
+        assert_eq!(SourcePrefix::of(v4), SourcePrefix::of(mapped));
     }
 }

@@ -32,7 +32,7 @@ mod openapi;
 pub mod packages;
 mod pages;
 pub mod ports;
-mod proofs;
+mod credentials;
 mod rate_limit;
 mod request;
 mod routes;

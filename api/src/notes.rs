@@ -8,7 +8,7 @@ use log_format::event::{ApiTokenId, ApiTokensUsed, RequestNoted, TokenUse};
 use projections::decide::{CommandBody, customer_partitions};
 use tokio::time::Instant;
 
-use crate::rate_limit::{Act, RateLimitKey, RateLimiter};
+use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 
 /// Notes that wait.
 const MOST_WAITING: usize = 4_096;
@@ -61,10 +61,10 @@ impl Notes {
     fn try_acquire(&mut self, note: &RequestNoted, now: Instant) -> bool {
         let user = note.caller.user.as_ref();
         if note.requested.is_none() {
-            return self.rate_limiter.take(user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::Guessers), now);
+            return self.rate_limiter.take(user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::NamedUsers), now);
         }
         let partitions = user.map(|user| customer_partitions(&user.partitions)).unwrap_or_default();
-        self.rate_limiter.take_for(Act::Refusal, user.map(|user| user.id), partitions, now)
+        self.rate_limiter.take_for(LimitedAction::Refusal, user.map(|user| user.id), partitions, now)
     }
 }
 

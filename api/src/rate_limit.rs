@@ -12,14 +12,14 @@ const CROWDED_COST: u32 = 30;
 
 /// What is rationed for each user, for each customer's partition, and for all customers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Act {
+pub(crate) enum LimitedAction {
     /// A record of a refused request.
     Refusal,
     /// A change, an export or an access to a server, each of which stays in the log for ever.
     Record,
     /// A right password or link that ends a back-off. Without a limit, one customer could take all
     /// attempts that the host allows.
-    Pardon,
+    BackOffReset,
 }
 
 /// What is rationed at a host.
@@ -28,32 +28,32 @@ pub(crate) enum RateLimitKey {
     /// Records of the refused requests of all strangers.
     Anonymous,
     /// The same for strangers who name a user, by a sign-in or an old token.
-    Guessers,
+    NamedUsers,
     /// Lines in the host's log about refused connections.
     ConnectionWarnings,
     /// The acts of a user; `None`: of the host's own administrators.
-    User(Act, Option<UserId>),
+    User(LimitedAction, Option<UserId>),
     /// The acts of all users of a customer's partition.
-    Partition(Act, String),
+    Partition(LimitedAction, String),
     /// The acts of all customers.
-    Customers(Act),
+    Customers(LimitedAction),
 }
 
 impl RateLimitKey {
     /// How many at once, and the time for each further one.
     const fn size(&self) -> (u32, Duration) {
         let (at_once, millis) = match self {
-            Self::Anonymous | Self::Guessers => (20, 60_000),
+            Self::Anonymous | Self::NamedUsers => (20, 60_000),
             Self::ConnectionWarnings => (1, 60_000),
-            Self::User(Act::Refusal, _) => (20, 1_000),
-            Self::Partition(Act::Refusal, _) => (100, 500),
-            Self::Customers(Act::Refusal) => (500, 100),
-            Self::User(Act::Record, _) => (1_000, 1_000),
-            Self::Partition(Act::Record, _) => (5_000, 250),
-            Self::Customers(Act::Record) => (20_000, 20),
-            Self::User(Act::Pardon, _) => (60, 1_000),
-            Self::Partition(Act::Pardon, _) => (300, 1_000),
-            Self::Customers(Act::Pardon) => (1_000, 500),
+            Self::User(LimitedAction::Refusal, _) => (20, 1_000),
+            Self::Partition(LimitedAction::Refusal, _) => (100, 500),
+            Self::Customers(LimitedAction::Refusal) => (500, 100),
+            Self::User(LimitedAction::Record, _) => (1_000, 1_000),
+            Self::Partition(LimitedAction::Record, _) => (5_000, 250),
+            Self::Customers(LimitedAction::Record) => (20_000, 20),
+            Self::User(LimitedAction::BackOffReset, _) => (60, 1_000),
+            Self::Partition(LimitedAction::BackOffReset, _) => (300, 1_000),
+            Self::Customers(LimitedAction::BackOffReset) => (1_000, 500),
         };
         (at_once, Duration::from_millis(millis))
     }
@@ -74,17 +74,17 @@ impl RateLimiter {
     /// most left pays too; the provider has none. A refusal costs nothing.
     pub(crate) fn take_for(
         &mut self,
-        act: Act,
+        action: LimitedAction,
         user: Option<UserId>,
         partitions: &[String],
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
-        let (own, all) = (RateLimitKey::User(act, user), RateLimitKey::Customers(act));
+        let (own, all) = (RateLimitKey::User(action, user), RateLimitKey::Customers(action));
         if self.whole_after(&own, 1, now).is_none() {
             return false;
         }
-        let payers = partitions.iter().map(|name| RateLimitKey::Partition(act, name.clone()));
+        let payers = partitions.iter().map(|name| RateLimitKey::Partition(action, name.clone()));
         if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
             let cost = if self.whole_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
             if !self.spend(payer, cost, now) {
@@ -121,7 +121,7 @@ mod tests {
     fn changes(rate_limiter: &mut RateLimiter, user: u8, partitions: &[&str], now: Instant) -> usize {
         let partitions: Vec<String> = partitions.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
-        (0..2_000).take_while(|_| rate_limiter.take_for(Act::Record, user, &partitions, now)).count()
+        (0..2_000).take_while(|_| rate_limiter.take_for(LimitedAction::Record, user, &partitions, now)).count()
     }
 
     #[test]

@@ -26,7 +26,7 @@ use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
 use crate::auth::{Cookie, ServerNames};
-use crate::connections::{Neighbourhood, OwnerSlots};
+use crate::connections::{SourcePrefix, OwnerSlots};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::Connection;
@@ -219,7 +219,7 @@ impl AcceptLoop {
             let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
             let permit = Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
             let slot =
-                slots.take((is_local, Neighbourhood::of(remote.ip())), self.limits.connections_per_address);
+                slots.take((is_local, SourcePrefix::of(remote.ip())), self.limits.connections_per_address);
             let held = permit.ok().zip(slot);
             let spare_slot =
                 (held.is_none() && is_local).then(|| spare_slots.take(self.limits.spare_connections)).flatten();

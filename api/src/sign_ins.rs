@@ -34,7 +34,7 @@ pub(crate) struct SignIns {
     numbered: u64,
     failures: Option<SignInsFailed>,
     /// When all prompt reports of failures are available again.
-    rested_at: Option<Instant>,
+    refilled_at: Option<Instant>,
     pub(crate) accepted: u64,
     pub(crate) refused: u64,
 }
@@ -65,10 +65,10 @@ impl SignIns {
 
     /// The next report. Failures come only when no other waits, so they displace none.
     pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
-        let rested_at = self.rested_at.map_or(now, |at| at.max(now)) + FAILURES_EVERY;
-        let is_due = self.waiting.is_empty() && rested_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
+        let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURES_EVERY;
+        let is_due = self.waiting.is_empty() && refilled_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
         if let Some(failed) = self.failures.take_if(|_| is_due) {
-            self.rested_at = Some(rested_at);
+            self.refilled_at = Some(refilled_at);
             self.push(Caller::SYSTEM, CommandBody::RecordFailedSignIns(failed));
         }
         self.waiting.front().cloned()

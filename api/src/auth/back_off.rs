@@ -10,7 +10,7 @@ use projections::decide::plain_email;
 use tokio::time::Instant;
 
 use super::digest;
-use crate::connections::Neighbourhood;
+use crate::connections::SourcePrefix;
 
 /// Attempts of one address before it has to wait: enough for a few typing errors.
 const FREE_ATTEMPTS: u32 = 3;
@@ -47,21 +47,21 @@ impl Attempts {
 /// The attempts of all addresses.
 #[derive(Debug, Default)]
 pub(super) struct BackOff {
-    by_address: BTreeMap<Neighbourhood, Attempts>,
+    by_address: BTreeMap<SourcePrefix, Attempts>,
     /// By the hash of what was typed, so that an unknown account behaves like a known one. The
     /// allowances bound it: ten attempts a second within [`FORGET_AFTER`].
     by_account: BTreeMap<[u8; 32], Attempts>,
-    beyond_loopback: Allowance,
-    loopback: Allowance,
+    beyond_loopback: TokenBucket,
+    loopback: TokenBucket,
 }
 
 impl BackOff {
     /// Counts an attempt, or returns how long to wait. It counts before its outcome is known:
     /// parallel attempts do not get around the limit.
     pub(super) fn admit(&mut self, from: IpAddr, now: Instant) -> Result<(), Duration> {
-        let neighbourhood = Neighbourhood::of(from);
+        let source_prefix = SourcePrefix::of(from);
         self.by_address.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
-        let known = self.by_address.get(&neighbourhood).copied();
+        let known = self.by_address.get(&source_prefix).copied();
         if let Some(attempts) = known {
             let due = attempts.last + attempts.wait();
             if now < due {
@@ -72,7 +72,7 @@ impl BackOff {
         allowance.take(now)?;
         self.make_room();
         let count = known.map_or(0, |attempts| attempts.count).saturating_add(1);
-        self.by_address.insert(neighbourhood, Attempts { count, last: now });
+        self.by_address.insert(source_prefix, Attempts { count, last: now });
         Ok(())
     }
 
@@ -89,9 +89,9 @@ impl BackOff {
     }
 
     /// Forgets the attempts of an address that has signed in, and those at its account.
-    pub(super) fn forgive(&mut self, address: IpAddr, account: Option<&str>) {
+    pub(super) fn reset(&mut self, address: IpAddr, account: Option<&str>) {
         account.map(|account| self.by_account.remove(&key_of(account)));
-        self.by_address.remove(&Neighbourhood::of(address));
+        self.by_address.remove(&SourcePrefix::of(address));
     }
 
     fn make_room(&mut self) {
@@ -109,12 +109,12 @@ fn key_of(account: &str) -> [u8; 32] {
 
 /// A token bucket of attempts.
 #[derive(Debug, Default)]
-struct Allowance {
+struct TokenBucket {
     /// When the bucket would be full again; `None`: nothing was taken yet.
     full_at: Option<Instant>,
 }
 
-impl Allowance {
+impl TokenBucket {
     fn take(&mut self, now: Instant) -> Result<(), Duration> {
         let full_at = self.full_at.map_or(now, |at| at.max(now)) + REFILL;
         let lacking = full_at - now;
@@ -144,7 +144,7 @@ mod tests {
             tries.map(|typed| back_off.admit_account(typed, now).is_ok()),
             [true, true, true, false, true]
         );
-        back_off.forgive(address(1), Some("ana@a.net"));
+        back_off.reset(address(1), Some("ana@a.net"));
         assert_eq!(back_off.admit_account("ana@a.net", now), Ok(()));
     }
 

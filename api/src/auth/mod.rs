@@ -55,7 +55,7 @@ pub(crate) enum PresentedSecret {
 
 /// From where, at which host and when a client signs in.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Arrival {
+pub(crate) struct SignInOrigin {
     pub(crate) address: IpAddr,
     pub(crate) host: HostId,
     pub(crate) at: Timestamp,
@@ -151,7 +151,7 @@ impl Auth {
     }
 
     /// Opens a session for a pending password. A wrong password takes as long as the right one.
-    pub(crate) async fn sign_in(&self, password: String, arrival: Arrival) -> Result<Opened, ApiError> {
+    pub(crate) async fn sign_in(&self, password: String, arrival: SignInOrigin) -> Result<OpenedSession, ApiError> {
         lock(&self.one_time_back_off).admit(arrival.address, Instant::now()).map_err(too_many)?;
         if !self.passwords.spend(password, Instant::now()).await? {
             return Err(ApiError::new(
@@ -159,7 +159,7 @@ impl Auth {
                 "ask this host for a new one-time password: palisade user one-time-password",
             ));
         }
-        lock(&self.one_time_back_off).forgive(arrival.address, None);
+        lock(&self.one_time_back_off).reset(arrival.address, None);
         let opened = self.open(CredentialKind::Session, ADMINISTRATOR, &[], arrival)?;
         self.used_from(&opened.key, Some(arrival.address));
         Ok(opened)
@@ -173,8 +173,8 @@ impl Auth {
     }
 
     /// Forgets the attempts after a right password.
-    pub(crate) fn forgive(&self, from: IpAddr, account: Option<&str>) {
-        lock(&self.back_off).forgive(from, account);
+    pub(crate) fn reset_back_off(&self, from: IpAddr, account: Option<&str>) {
+        lock(&self.back_off).reset(from, account);
     }
 
     /// Opens a session. `partitions` are those of a customer, and none for the provider.
@@ -183,15 +183,15 @@ impl Auth {
         kind: CredentialKind,
         name: &str,
         partitions: &[String],
-        arrival: Arrival,
-    ) -> Result<Opened, NoRandomness> {
-        let (Arrival { address, host, at }, now) = (arrival, Instant::now());
+        arrival: SignInOrigin,
+    ) -> Result<OpenedSession, NoRandomness> {
+        let (SignInOrigin { address, host, at }, now) = (arrival, Instant::now());
         let secret = random_text(&self.random)?;
         let key = SessionKey::of(&secret);
         let session =
             LoginSession::new(kind, SignedIn { session: key.id, host, address, at, by: actor(name) }, now);
         lock(&self.sessions).open(session.clone(), partitions, now);
-        Ok(Opened { cookie: self.cookie.set(&secret), key, session })
+        Ok(OpenedSession { cookie: self.cookie.set(&secret), key, session })
     }
 
     /// Ends the chosen sessions.
@@ -207,7 +207,7 @@ impl Auth {
 
 /// A session just opened.
 #[derive(Debug)]
-pub(crate) struct Opened {
+pub(crate) struct OpenedSession {
     /// The `Set-Cookie` header.
     pub(crate) cookie: String,
     pub(crate) key: SessionKey,

@@ -26,14 +26,14 @@ pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 pub(super) const MOST_PENDING: usize = 8;
 
 /// What is kept of an issued password.
-struct Pending {
+struct PendingPassword {
     hash: Hash,
     expires: Instant,
 }
 
 /// The passwords that were issued and not used yet, the oldest first.
 pub(super) struct OneTimePasswords {
-    pending: Mutex<VecDeque<Pending>>,
+    pending: Mutex<VecDeque<PendingPassword>>,
     /// One for all, so that an attempt costs one hash however many are pending.
     salt: Salt,
     hasher: Hasher,
@@ -55,7 +55,7 @@ impl OneTimePasswords {
         if MOST_PENDING <= pending.len() {
             pending.pop_front();
         }
-        pending.extend(hash.map(|hash| Pending { hash, expires: now + VALID_FOR }));
+        pending.extend(hash.map(|hash| PendingPassword { hash, expires: now + VALID_FOR }));
         Ok(password)
     }
 
@@ -66,7 +66,7 @@ impl OneTimePasswords {
         Ok(self.take(&computed).is_some_and(|taken| now < taken.expires))
     }
 
-    fn take(&self, hash: &Hash) -> Option<Pending> {
+    fn take(&self, hash: &Hash) -> Option<PendingPassword> {
         let mut pending = lock(&self.pending);
         let position = pending.iter().position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
         pending.remove(position)

@@ -25,12 +25,12 @@ pub(super) type Salt = [u8; 16];
 
 /// Hashes on other threads.
 pub(crate) struct Hasher {
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Default for Hasher {
     fn default() -> Self {
-        Self { turns: Arc::new(Semaphore::new(HASHES_AT_ONCE)) }
+        Self { permits: Arc::new(Semaphore::new(HASHES_AT_ONCE)) }
     }
 }
 
@@ -57,7 +57,7 @@ impl Hasher {
     }
 
     pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
-        let turn = tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.turns).acquire_owned()).await;
+        let turn = tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.permits).acquire_owned()).await;
         let Ok(Ok(turn)) = turn else {
             return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
                 .retry_after(LONGEST_QUEUE));

@@ -69,9 +69,9 @@ pub(crate) struct LoginSession {
     /// Its public name, user and beginning, as the log gets them.
     pub(crate) record: SignedIn,
     /// When it ends even if it is in use.
-    ends: Instant,
+    expires_at: Instant,
     /// When it ends unless it is used.
-    idles: Instant,
+    idle_deadline: Instant,
     /// The last use that the log has, or that is on its way there.
     reported: Timestamp,
     /// The address from which it was used last.
@@ -83,8 +83,8 @@ pub(crate) struct LoginSession {
 impl LoginSession {
     /// A session that begins now.
     pub(crate) fn new(kind: CredentialKind, record: SignedIn, now: Instant) -> Self {
-        let (ends, idles, reported) = (now + LONGEST, now + LONGEST_IDLE, record.at);
-        Self { kind, record, ends, idles, reported, source: None, partition: None }
+        let (expires_at, idle_deadline, reported) = (now + LONGEST, now + LONGEST_IDLE, record.at);
+        Self { kind, record, expires_at, idle_deadline, reported, source: None, partition: None }
     }
 
     /// A session of the log, with its last reported use. `clock` is the time of day at `now`.
@@ -95,18 +95,18 @@ impl LoginSession {
         clock: Timestamp,
         now: Instant,
     ) -> Self {
-        let ends = now + LONGEST.saturating_sub(clock.since(record.at));
-        let idles = now + LONGEST_IDLE.saturating_sub(clock.since(used_at));
-        Self { kind, record, ends, idles, reported: used_at, source: None, partition: None }
+        let expires_at = now + LONGEST.saturating_sub(clock.since(record.at));
+        let idle_deadline = now + LONGEST_IDLE.saturating_sub(clock.since(used_at));
+        Self { kind, record, expires_at, idle_deadline, reported: used_at, source: None, partition: None }
     }
 
     /// How long it lasts from `now` on if it is used.
     pub(crate) fn remaining(&self, now: Instant) -> Duration {
-        self.ends.saturating_duration_since(now)
+        self.expires_at.saturating_duration_since(now)
     }
 
     pub(crate) fn is_live(&self, now: Instant) -> bool {
-        now < self.ends.min(self.idles)
+        now < self.expires_at.min(self.idle_deadline)
     }
 }
 
@@ -138,7 +138,7 @@ impl Sessions {
         let id = logged.record.session;
         if let Some(known) = self.by_id.get_mut(&id) {
             if known.reported < logged.reported {
-                (known.reported, known.idles) = (logged.reported, known.idles.max(logged.idles));
+                (known.reported, known.idle_deadline) = (logged.reported, known.idle_deadline.max(logged.idle_deadline));
             }
             return;
         }
@@ -150,7 +150,7 @@ impl Sessions {
         } else {
             let others = self.by_id.values().filter(|session| session.record.host != this);
             let unused =
-                others.clone().min_by_key(|session| session.idles).map(|session| session.record.session);
+                others.clone().min_by_key(|session| session.idle_deadline).map(|session| session.record.session);
             if let Some(unused) = unused.filter(|_| MOST_OF_OTHER_HOSTS <= others.count()) {
                 self.by_id.remove(&unused);
             }
@@ -179,7 +179,7 @@ impl Sessions {
             .clone()
             .filter(|other| other.kind == CredentialKind::UserSession && other.record.by == new.record.by);
         if MOST_OF_USER <= of_user.clone().count() {
-            return of_user.min_by_key(|other| other.idles).map(|other| other.record.session);
+            return of_user.min_by_key(|other| other.idle_deadline).map(|other| other.record.session);
         }
         let is_customer = new.partition.is_some();
         let rivals = own.filter(|other| other.partition.is_some() == is_customer);
@@ -190,14 +190,14 @@ impl Sessions {
         let mut counts = self.counts(new.record.host);
         *counts.entry(new.partition.as_deref()).or_default() += 1;
         let displaced = rivals
-            .max_by_key(|other| (counts.get(&other.partition.as_deref()).copied(), Reverse(other.idles)));
+            .max_by_key(|other| (counts.get(&other.partition.as_deref()).copied(), Reverse(other.idle_deadline)));
         displaced.map(|other| other.record.session)
     }
 
     /// Finds a live session and counts this as its use. `clock` is the time of day at `now`.
     pub(crate) fn touch(&mut self, id: CredentialId, clock: Timestamp, now: Instant) -> Option<LoginSession> {
         let session = self.by_id.get_mut(&id).filter(|session| session.is_live(now))?;
-        session.idles = now + LONGEST_IDLE;
+        session.idle_deadline = now + LONGEST_IDLE;
         if REPORT_USE_AFTER <= clock.since(session.reported) && self.used.len() < MAX_SESSIONS {
             session.reported = clock;
             self.used.insert(id);

@@ -11,10 +11,10 @@ use serde::de::DeserializeOwned;
 
 use crate::app::App;
 use crate::auth;
-use crate::authorize::{Principal, VerifiedCredential, cut_off};
+use crate::authorize::{Principal, VerifiedCredential, no_leader_error};
 use crate::error::{ApiError, Code};
 use crate::pages::Pages;
-use crate::rate_limit::Act;
+use crate::rate_limit::LimitedAction;
 use crate::request::Request;
 use crate::streams::{StreamOwner, StreamSlot};
 use crate::write::IdempotentWrite;
@@ -91,23 +91,23 @@ impl Call {
     }
 
     /// The caller's credential, for a stream.
-    pub(super) fn pass(&self) -> Result<VerifiedCredential, ApiError> {
-        Ok(self.caller()?.pass.clone())
+    pub(super) fn verified_credential(&self) -> Result<VerifiedCredential, ApiError> {
+        Ok(self.caller()?.verified_credential.clone())
     }
 
     /// Asks the cluster whether a user's credential still holds, for a change that no leader
     /// checks.
     pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
         if self.rights()?.user.is_some() {
-            self.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
-            self.caller = Some(self.pass()?.admit(&self.app)?);
+            self.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
+            self.caller = Some(self.verified_credential()?.admit(&self.app)?);
         }
         Ok(())
     }
 
     /// Takes one of the caller's places for streams.
     pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
-        let (credential, rights) = (self.caller()?.pass.credential, self.rights()?);
+        let (credential, rights) = (self.caller()?.verified_credential.credential, self.rights()?);
         let owner = match rights.user {
             Some(user) => StreamOwner::User(user, rights.customer_partitions()),
             None if credential.kind == CredentialKind::LocalToken => StreamOwner::CommandLine,
@@ -121,10 +121,10 @@ impl Call {
 
     /// Takes one of the caller's ration for what stays in the log. A user who may block addresses
     /// is trusted with the size of the log.
-    pub(super) fn take_record(&self) -> Result<(), ApiError> {
+    pub(super) fn charge_audit_record(&self) -> Result<(), ApiError> {
         let rights = self.rights()?;
         let rate_limited = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
-        if rate_limited.is_none_or(|user| self.app.take(Act::Record, user, &rights.customer_partitions())) {
+        if rate_limited.is_none_or(|user| self.app.take(LimitedAction::Record, user, &rights.customer_partitions())) {
             return Ok(());
         }
         let advice = "too many changes and exports of this user or customer; send one a second";
@@ -176,7 +176,7 @@ impl Call {
         let mut parts =
             Vec::from_iter(self.request.query.split('&').filter(|pair| !is_of_page(pair)).map(str::as_bytes));
         parts.sort_unstable();
-        let reader = self.caller()?.pass.credential.id.to_string();
+        let reader = self.caller()?.verified_credential.credential.id.to_string();
         parts.extend([self.request.path.as_bytes(), reader.as_bytes()]);
         let applied = *self.app.ports.reads.subscribe().borrow();
         self.pages = self.app.orders.open(auth::digest(&parts), as_of, applied)?;

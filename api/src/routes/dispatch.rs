@@ -116,7 +116,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
         call.take_if_match().await?;
     }
     if route.audit != Audit::Nothing && route.path != session::PATH {
-        call.take_record()?;
+        call.charge_audit_record()?;
     }
     Ok(call)
 }
@@ -149,7 +149,7 @@ fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: &
         identified.token_name = token.map(|token| token.name.clone());
     }
     let requested = caller
-        .map(|caller| ChangeRequested { by: auth::actor(&caller.name), credential: caller.pass.credential });
+        .map(|caller| ChangeRequested { by: auth::actor(&caller.name), credential: caller.verified_credential.credential });
     RequestNoted { at, address, requested, caller: identified, status: 0, code: Text::default(), left_out: 0 }
 }
 

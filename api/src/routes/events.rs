@@ -120,10 +120,10 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
     if topics == BTreeSet::from([Topic::Entry]) {
         call.rights()?.require_in_own(Privilege::LogRead)?;
     }
-    let (pass, slot) = (call.pass()?, call.stream_slot()?);
+    let (verified_credential, slot) = (call.verified_credential()?, call.stream_slot()?);
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
-        pass,
+        verified_credential,
         topics,
         filter,
         messages: sender,
@@ -164,7 +164,7 @@ struct Ended;
 /// One client's stream, from the log to the channel that its connection reads.
 struct EventStream {
     app: Arc<App>,
-    pass: VerifiedCredential,
+    verified_credential: VerifiedCredential,
     topics: BTreeSet<Topic>,
     /// Chooses among the messages of the topic `entry`.
     filter: EntryFilter,
@@ -332,7 +332,7 @@ impl EventStream {
             true => rights.require_in_own(Privilege::LogRead).is_ok(),
             false => rights.has(Privilege::SipRead),
         };
-        self.pass.rights(&self.app).filter(may_read).ok_or(Ended)
+        self.verified_credential.rights(&self.app).filter(may_read).ok_or(Ended)
     }
 
     /// Waits for room in the channel. A client that reads too slowly is disconnected; it can resume

@@ -19,7 +19,7 @@ use super::route::{Audit, Route, Unsuccessful};
 use super::users::present;
 use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
-use crate::proofs;
+use crate::credentials;
 
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
 const LONGEST_PASSWORD: usize = 8_192;
@@ -168,9 +168,9 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let trial = app.ports.post.try_mail(server, to.clone(), letter).await;
     if trial.error.is_none() {
         // The mail has left, whether or not the log hears of it.
-        drop(proofs::report(&app, CommandBody::mail(MailTested { server: name })).await);
+        drop(credentials::report(&app, CommandBody::mail(MailTested { server: name })).await);
     } else if Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
-        drop(proofs::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);
+        drop(credentials::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);
     }
     delivery_test_response(&to, &call.app.host_name, trial)
 }
@@ -180,7 +180,7 @@ async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let trial = app.ports.post.try_webhook().await;
     let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
-    drop(proofs::report(&app, CommandBody::mail(tested)).await);
+    drop(credentials::report(&app, CommandBody::mail(tested)).await);
     delivery_test_response("the webhook", &call.app.host_name, trial)
 }
 
@@ -244,7 +244,7 @@ async fn send_login_mail(mut call: Call) -> Result<Response, ApiError> {
     let mut ordered = LoginMailOrdered { user: user.person(), link: None };
     if let Some(path) = link {
         let secret = path.rsplit('#').next().unwrap_or_default();
-        if user.link.is_none_or(|link| link.hash != proofs::link_hash(secret)) {
+        if user.link.is_none_or(|link| link.hash != credentials::link_hash(secret)) {
             return Err(ApiError::invalid_field("link", "it is not this user's newest link; make a new one"));
         }
         ordered.link = Some(call.app.ports.secrets.seal(secret.into(), MAILED_LINK.to_owned()).await?);

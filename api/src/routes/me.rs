@@ -16,7 +16,7 @@ use crate::auth::{self, totp};
 use crate::authorize::Permission::{Public, SignedIn};
 use crate::dto::user::me;
 use crate::error::ApiError;
-use crate::proofs;
+use crate::credentials;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/me", |call| Box::pin(show(call))).needs(SignedIn),
@@ -42,25 +42,25 @@ fn person(call: &Call) -> Result<User, ApiError> {
 async fn change_password(mut call: Call) -> Result<Response, ApiError> {
     let (user, from) = (person(&call)?, call.request.address());
     let PutPassword { current, password } = call.secret_json().await?;
-    proofs::ask_again(&call.app, &user, from, "current", current).await?;
-    let password = proofs::seal_password(&call.app, user.id, password).await?;
+    credentials::reauthenticate(&call.app, &user, from, "current", current).await?;
+    let password = credentials::seal_password(&call.app, user.id, password).await?;
     let set = PasswordSet { user: user.person(), password, link: None, factor: Factor::None };
     respond::written(StatusCode::OK, call.submit(CommandBody::account(set)).await?)
 }
 
 async fn use_link(mut call: Call) -> Result<Response, ApiError> {
     let PostPassword { link, password, code } = call.secret_json().await?;
-    let (from, app, hash) = (call.request.address(), &call.app, proofs::link_hash(&link));
+    let (from, app, hash) = (call.request.address(), &call.app, credentials::link_hash(&link));
     app.auth.admit(from, None)?;
-    proofs::check_host(app).await?;
+    credentials::check_host(app).await?;
     let now = app.ports.reads.now();
     let user = app.ports.reads.views().accounts.user_by_link(&hash, now).cloned().ok_or(Refused::LinkVoid)?;
-    proofs::pardon(app, &user, from, None);
+    credentials::reset_back_off(app, &user, from, None);
     auth::password::check_length(&password)?;
-    let factor = proofs::check_factor(app, &user, code).await?;
-    let password = proofs::seal_password(app, user.id, password).await?;
+    let factor = credentials::check_factor(app, &user, code).await?;
+    let password = credentials::seal_password(app, user.id, password).await?;
     let set = PasswordSet { user: user.person(), password, link: Some(hash), factor };
-    let index = proofs::report(app, CommandBody::account(set)).await?;
+    let index = credentials::report(app, CommandBody::account(set)).await?;
     respond::json(StatusCode::OK, &PasswordChosen { email: user.profile.email, log_index: index.get() })
 }
 
@@ -78,7 +78,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     }
     let seed = totp::read_seed(&secret)
         .ok_or_else(|| ApiError::invalid_field("secret", "send the one that POST /me/totp gave"))?;
-    proofs::ask_again(&call.app, &user, from, "password", password).await?;
+    credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
     let step = totp::step_of(&seed, &code, call.app.ports.reads.now()).ok_or_else(|| {
         ApiError::invalid_field(
             "code",
@@ -87,7 +87,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     })?;
     let codes = totp::draw_recovery_codes(&call.app.ports.random)?;
     let recovery_codes = codes.iter().map(|code| totp::recovery_hash(code)).collect();
-    let seed = proofs::seal_seed(&call.app, user.id, seed).await?;
+    let seed = credentials::seal_seed(&call.app, user.id, seed).await?;
     let enrolled = TotpEnrolled { user: user.person(), seed, step, recovery_codes };
     let index = call.submit(CommandBody::account(enrolled)).await?;
     respond::json(StatusCode::OK, &RecoveryCodes { recovery_codes: codes, log_index: index.get() })
@@ -96,7 +96,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
 async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
     let (user, from) = (person(&call)?, call.request.address());
     let PostTotpRemoval { password } = call.secret_json().await?;
-    proofs::ask_again(&call.app, &user, from, "password", password).await?;
+    credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
     respond::written(
         StatusCode::OK,
         call.submit(CommandBody::account(TotpRemoved { user: user.person() })).await?,

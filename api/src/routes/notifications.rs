@@ -13,7 +13,7 @@ use super::respond;
 use super::route::Route;
 use super::users::present;
 use crate::authorize::Permission::SignedIn;
-use crate::authorize::cut_off;
+use crate::authorize::no_leader_error;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -47,7 +47,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let form: PutNotifications = call.json().await?;
     // The fields that stay must not come from a host that is behind.
-    call.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
+    call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
     let before = call.app.ports.reads.views().mail.notifications.clone();
     let old = before.clone();
     let text = |new: Option<String>, old| new.map_or(old, |new| new.trim().to_owned());

@@ -16,11 +16,11 @@ use super::respond;
 use super::route::{Audit, Route};
 use super::sessions::end_here;
 use crate::app::App;
-use crate::auth::{Arrival, LoginSession, Opened};
+use crate::auth::{SignInOrigin, LoginSession, OpenedSession};
 use crate::authorize::{Permission, Principal, VerifiedCredential};
 use crate::dto::user::me;
 use crate::error::{ApiError, Code};
-use crate::proofs;
+use crate::credentials;
 
 /// Its requests have events of their own.
 pub(super) const PATH: &str = "/session";
@@ -37,12 +37,12 @@ pub(super) const ROUTES: &[Route] = &[
 async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     let PostSession { email, password, code } = call.secret_json().await?;
     let (app, address) = (Arc::clone(&call.app), call.request.address());
-    let arrival = Arrival { address, host: app.ports.reads.cluster().this, at: app.ports.reads.now() };
+    let arrival = SignInOrigin { address, host: app.ports.reads.cluster().this, at: app.ports.reads.now() };
     let opened = match &email {
         Some(email) => as_user(&app, email, password, code, arrival).await,
         None => app.auth.sign_in(password, arrival).await,
     };
-    let Opened { cookie, key, session } =
+    let OpenedSession { cookie, key, session } =
         opened.inspect_err(|error| note_failure(&call, email.as_deref(), arrival, error))?;
     match email {
         Some(_) => app.sign_ins().accepted += 1,
@@ -59,32 +59,32 @@ async fn as_user(
     email: &str,
     password: String,
     code: Option<String>,
-    arrival: Arrival,
-) -> Result<Opened, ApiError> {
+    arrival: SignInOrigin,
+) -> Result<OpenedSession, ApiError> {
     let find = || app.ports.reads.views().accounts.user_by_email(email).cloned();
     // Guesses from elsewhere must not keep a user out at the usual place.
     let is_usual = find().and_then(|user| user.signed_in).is_some_and(|(_, from)| from == arrival.address);
     let account = format!("{} {}", if is_usual { "usual" } else { "other" }, email.trim());
     app.auth.admit(arrival.address, Some(&account))?;
-    proofs::check_host(app).await?;
+    credentials::check_host(app).await?;
     let user = find();
-    let key = proofs::check_password(app, user.as_ref(), password).await?;
+    let key = credentials::check_password(app, user.as_ref(), password).await?;
     let (user, password) = user.zip(key).ok_or(Refused::WrongPassword)?;
     // The leader limits wrong codes.
-    proofs::pardon(app, &user, arrival.address, Some(&account));
-    let factor = proofs::check_factor(app, &user, code).await?;
+    credentials::reset_back_off(app, &user, arrival.address, Some(&account));
+    let factor = credentials::check_factor(app, &user, code).await?;
     let partitions = customer_partitions(&user.profile.partitions);
     // Opened first: a session that the log has and this host lacks is reported as expired.
     let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, partitions, arrival)?;
     let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
-    let reported = proofs::report(app, CommandBody::account(signed)).await;
+    let reported = credentials::report(app, CommandBody::account(signed)).await;
     reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;
     Ok(opened)
 }
 
 /// Only the address of a known user is recorded: an unknown one may be a mistyped password.
-fn note_failure(call: &Call, email: Option<&str>, arrival: Arrival, error: &ApiError) {
-    let (app, Arrival { address, host, at }) = (&call.app, arrival);
+fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: &ApiError) {
+    let (app, SignInOrigin { address, host, at }) = (&call.app, arrival);
     if error.code() == Code::SecondFactorRequired.text() {
         return;
     }
@@ -109,7 +109,7 @@ async fn show(call: Call) -> Result<Response, ApiError> {
 async fn sign_out(call: Call) -> Result<Response, ApiError> {
     let mut response = Response::new(Vec::new().into());
     *response.status_mut() = StatusCode::NO_CONTENT;
-    let Some((_, session)) = &call.caller()?.pass.session else { return Ok(response) };
+    let Some((_, session)) = &call.caller()?.verified_credential.session else { return Ok(response) };
     end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
     with_cookie(response, &call.app.auth.cookie().clear())
 }
@@ -123,11 +123,11 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
 
 /// A session, or a caller with a token, who has none.
 fn describe(app: &App, caller: &Principal) -> Session {
-    let (now, session) = (app.ports.reads.now(), caller.pass.session.as_ref().map(|(_, session)| session));
+    let (now, session) = (app.ports.reads.now(), caller.verified_credential.session.as_ref().map(|(_, session)| session));
     let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).into();
     Session {
         name: caller.name.clone(),
-        csrf_token: caller.pass.session.as_ref().map(|(key, _)| key.csrf_token.clone()),
+        csrf_token: caller.verified_credential.session.as_ref().map(|(key, _)| key.csrf_token.clone()),
         expires_at: session.map(expires),
         host: app.host_name.clone(),
         version: app.version.clone(),

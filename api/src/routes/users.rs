@@ -17,11 +17,11 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::auth::digest;
-use crate::authorize::cut_off;
+use crate::authorize::no_leader_error;
 use crate::dto;
 use crate::dto::page;
 use crate::error::{ApiError, Code};
-use crate::proofs;
+use crate::credentials;
 
 /// How long the link of a user without a password works.
 pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
@@ -92,14 +92,14 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let mut created = UserCreated { user, profile, password: None, link: None };
     // A sealed password leaves a key on every voter. A repeated request finds its user.
     if call.foresee(created.clone()).is_err() {
-        call.app.ports.reads.confirm().await.ok_or_else(cut_off)?;
+        call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
         call.find_user(&user.to_string()).map(drop).or_else(|_| call.foresee(created.clone()))?;
     }
     let mut secret = None;
     match form.password {
         Some(_) if call.find_user(&user.to_string()).is_ok() => {}
-        Some(password) => created.password = Some(proofs::seal_password(&call.app, user, password).await?),
-        None => (created.link, secret) = Some(proofs::draw_link(&call.app, INVITATION)?).unzip(),
+        Some(password) => created.password = Some(credentials::seal_password(&call.app, user, password).await?),
+        None => (created.link, secret) = Some(credentials::draw_link(&call.app, INVITATION)?).unzip(),
     }
     let index = write.submit(&call.app.ports, CommandBody::account(created)).await?;
     respond::json(StatusCode::CREATED, &written(&call, user, secret, index)?)
@@ -131,7 +131,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 async fn issue_link(call: Call) -> Result<Response, ApiError> {
     let user = call.path_user()?;
     let (link, secret) =
-        proofs::draw_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
+        credentials::draw_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
     let index = call.submit(CommandBody::account(PasswordLinkIssued { user: user.person(), link })).await?;
     respond::json(StatusCode::CREATED, &written(&call, user.id, Some(secret), index)?)
 }
@@ -158,7 +158,7 @@ fn written(
     let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
     let user = views.accounts.user(id).ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
     let link = secret.map(|secret| match &user.link {
-        Some(link) if link.hash == proofs::link_hash(&secret) => {
+        Some(link) if link.hash == credentials::link_hash(&secret) => {
             Ok(PasswordLink { path: format!("/set-password#{secret}"), expires_at: link.until.into() })
         }
         Some(_) | None => Err(ApiError::new(

@@ -64,7 +64,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let asked: ExportQuery = call.query()?;
     let resumed = call.request.header(LAST_EVENT_ID).map(parse_last_id).transpose()?;
     query.from = query.from.max(resumed.or(asked.from.map(LogIndex::new)).unwrap_or_default());
-    let (pass, slot) = (call.pass()?, call.stream_slot()?);
+    let (verified_credential, slot) = (call.verified_credential()?, call.stream_slot()?);
     let (contents, format) = if asked.format.as_deref() == Some("proof") {
         (Contents::Proof(proof(&call, query, &asked)?), Format::Jsonl)
     } else {
@@ -73,7 +73,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
         (Contents::Records(Box::new(records)), format)
     };
     let (out, mut pieces) = mpsc::channel(1);
-    let export = Export { app: Arc::clone(&call.app), pass, out };
+    let export = Export { app: Arc::clone(&call.app), verified_credential, out };
     tokio::spawn(async move {
         let _slot = slot;
         export.run(contents).await;
@@ -125,7 +125,7 @@ fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, 
 
 struct Export {
     app: Arc<App>,
-    pass: VerifiedCredential,
+    verified_credential: VerifiedCredential,
     out: mpsc::Sender<Result<Vec<u8>, Broken>>,
 }
 
@@ -181,7 +181,7 @@ impl Export {
     }
 
     fn rights(&self) -> Result<Rights, Broken> {
-        self.pass.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(Broken)
+        self.verified_credential.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(Broken)
     }
 
     async fn send(&self, piece: Vec<u8>) -> Result<(), Broken> {

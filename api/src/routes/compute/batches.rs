@@ -81,7 +81,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     let (servers, write, app) = (find_servers(&call, &form.vps)?, call.write()?, call.app.clone());
     // A customer pays as for a request about each server.
     if !call.rights()?.reaches(SYSTEM) {
-        servers.iter().skip(1).try_for_each(|_| call.take_record())?;
+        servers.iter().skip(1).try_for_each(|_| call.charge_audit_record())?;
     } else if work.action == BatchAction::Move {
         request_missing_bridge_reports(&app).await;
     }

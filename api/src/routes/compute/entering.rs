@@ -38,7 +38,7 @@ pub(super) struct ServerAccess {
     host: HostId,
     /// The session ends if the caller loses this privilege.
     privilege: Privilege,
-    pass: VerifiedCredential,
+    verified_credential: VerifiedCredential,
     write: IdempotentWrite,
     stall_exemption: StallExemption,
     _slot: StreamSlot,
@@ -69,16 +69,16 @@ impl ServerAccess {
         // Some of these routes use GET, which a page of another site can make a browser send.
         auth::check_origin(&call.request.headers, call.app.auth.cookie())?;
         if call.request.method.is_safe() {
-            call.take_record()?; // Other methods have paid as changes.
+            call.charge_audit_record()?; // Other methods have paid as changes.
         }
         // A request with a repeated Idempotency-Key must not open a second session without an audit
         // record of its own.
         call.hide_body()?;
-        let (pass, write, _slot) = (call.pass()?, call.write()?, call.stream_slot()?);
+        let (verified_credential, write, _slot) = (call.verified_credential()?, call.write()?, call.stream_slot()?);
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
         let (app, privilege) = (Arc::clone(&call.app), Privilege::VpsEnter);
-        Ok(Self { app, vps, partition, host, privilege, pass, write, stall_exemption, _slot })
+        Ok(Self { app, vps, partition, host, privilege, verified_credential, write, stall_exemption, _slot })
     }
 
     /// For an access that needs another privilege than `vps.enter`.
@@ -116,7 +116,7 @@ impl ServerAccess {
 
     /// Opens a session of which the log has a record already.
     pub(super) async fn open(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
-        let is_provider = self.pass.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
+        let is_provider = self.verified_credential.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
         self.app.ports.engines.open_session(self.host, request, is_provider).await.map_err(api_error)
     }
 
@@ -124,7 +124,7 @@ impl ServerAccess {
     pub(super) async fn ended(&self) -> ApiError {
         let (mut applied, mut stop) = (self.app.ports.reads.subscribe(), self.app.stop.clone());
         loop {
-            let rights = self.pass.rights(&self.app);
+            let rights = self.verified_credential.rights(&self.app);
             let Some(rights) =
                 rights.filter(|rights| rights.has(self.privilege) && rights.reaches(&self.partition))
             else {

@@ -33,7 +33,7 @@ use crate::app::App;
 use crate::dto::compute::vps_created;
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
-use crate::proofs;
+use crate::credentials;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -143,7 +143,7 @@ fn user_command(
         last_name: last_name.trim().to_owned(),
         ..Profile::default()
     };
-    let (link, secret) = proofs::draw_link(&steps.app, INVITATION)?;
+    let (link, secret) = credentials::draw_link(&steps.app, INVITATION)?;
     let created = UserCreated { user: steps.user_id(), profile, password: None, link: Some(link) };
     Ok((CommandBody::account(created), secret))
 }
@@ -152,7 +152,7 @@ fn user_command(
 fn first_user(steps: &Steps, secret: &str) -> Option<FirstUser> {
     let views = steps.app.ports.reads.views();
     let user = views.accounts.user(steps.user_id())?;
-    let is_first = user.link.as_ref().is_some_and(|link| link.hash == proofs::link_hash(secret));
+    let is_first = user.link.as_ref().is_some_and(|link| link.hash == credentials::link_hash(secret));
     let link = is_first.then(|| format!("/set-password#{secret}"));
     Some(FirstUser { email: user.profile.email.clone(), link, mailed: false })
 }

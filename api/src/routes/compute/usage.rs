@@ -54,7 +54,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     })?;
     // A host that is behind would show a closed month without its last day.
     if app.ports.reads.confirm().await.is_none() {
-        return Err(crate::authorize::cut_off());
+        return Err(crate::authorize::no_leader_error());
     }
     let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
     let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };

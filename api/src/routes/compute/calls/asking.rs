@@ -315,7 +315,7 @@ async fn record(
     }
     // A page of another site can make a browser send a GET, and a repeated key must be recorded again.
     check_origin(&call.request.headers, app.auth.cookie())?;
-    call.take_record()?;
+    call.charge_audit_record()?;
     call.hide_body()?;
     call.submit(CommandBody::compute(ComputeCommand::ReadCalls(
         systems.iter().copied().collect(),

@@ -9,15 +9,15 @@ use projections::decide::{Caller, CommandBody, Refused, Rejection, User, custome
 
 use crate::app::App;
 use crate::auth::{self, password, totp};
-use crate::authorize::cut_off;
+use crate::authorize::no_leader_error;
 use crate::error::{ApiError, Code};
-use crate::rate_limit::Act;
+use crate::rate_limit::LimitedAction;
 use crate::write::IdempotentWrite;
 
 /// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.
 pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
     check_role(app)?;
-    app.ports.reads.confirm().await.map(drop).ok_or_else(cut_off)
+    app.ports.reads.confirm().await.map(drop).ok_or_else(no_leader_error)
 }
 
 fn check_role(app: &App) -> Result<(), ApiError> {
@@ -58,7 +58,7 @@ pub(crate) async fn check_password(
 }
 
 /// Asks for the password within a session, with the back-off of a sign-in.
-pub(crate) async fn ask_again(
+pub(crate) async fn reauthenticate(
     app: &App,
     user: &User,
     from: IpAddr,
@@ -68,14 +68,14 @@ pub(crate) async fn ask_again(
     app.auth.admit(from, Some(&user.profile.email))?;
     let key = check_password(app, Some(user), typed).await?;
     key.ok_or_else(|| ApiError::invalid_field(field, "this is not your password"))?;
-    pardon(app, user, from, Some(&user.profile.email));
+    reset_back_off(app, user, from, Some(&user.profile.email));
     Ok(())
 }
 
 /// Ends the back-off after a right password or link.
-pub(crate) fn pardon(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
-    if app.take(Act::Pardon, user.id, customer_partitions(&user.profile.partitions)) {
-        app.auth.forgive(from, account);
+pub(crate) fn reset_back_off(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
+    if app.take(LimitedAction::BackOffReset, user.id, customer_partitions(&user.profile.partitions)) {
+        app.auth.reset_back_off(from, account);
     }
 }
 
