@@ -32,7 +32,7 @@ fn check_role(app: &App) -> Result<(), ApiError> {
 pub(crate) async fn seal_password(app: &App, user: UserId, new: String) -> Result<Sealed, ApiError> {
     check_role(app)?;
     password::check_length(&new)?;
-    let stored = app.auth.hasher.store(new, auth::draw(&app.ports.random)?).await?;
+    let stored = app.auth.hasher.store(new, auth::generate(&app.ports.random)?).await?;
     Ok(app.ports.secrets.seal(stored, purpose("password", user)).await?)
 }
 
@@ -107,7 +107,7 @@ pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, 
 }
 
 /// Draws a link: what the log gets, and its secret.
-pub(crate) fn draw_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
+pub(crate) fn generate_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
     let secret = auth::random_text(&app.ports.random)?;
     Ok((PasswordLink { hash: link_hash(&secret), until: app.ports.reads.now().after(life) }, secret))
 }

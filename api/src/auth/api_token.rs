@@ -6,14 +6,14 @@ use log_format::event::ApiTokenId;
 use log_format::ids::CommandId;
 use sha2::{Digest, Sha256};
 
-use super::secret::draw;
+use super::secret::generate;
 use crate::ports::{NoRandomness, Random};
 
 /// Draws a token. Its id follows from the command, so that a repeated request finds the first one.
-pub(crate) fn draw_token(command: CommandId, random: &Random) -> Result<(ApiTokenId, String), NoRandomness> {
+pub(crate) fn generate_token(command: CommandId, random: &Random) -> Result<(ApiTokenId, String), NoRandomness> {
     let id = base62(u128::from_be_bytes(command.get()), ID);
     // A digit from 128 bits has no bias that matters.
-    let secret = (0..SECRET).map(|_| Ok(base62(u128::from_be_bytes(draw(random)?), 1)));
+    let secret = (0..SECRET).map(|_| Ok(base62(u128::from_be_bytes(generate(random)?), 1)));
     let text = format!("{PREFIX}{id}_{}", secret.collect::<Result<String, NoRandomness>>()?);
     Ok((ApiTokenId::parse(&id).ok_or(NoRandomness)?, format!("{text}{}", checksum(&text))))
 }
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn a_token_is_found_in_a_file_and_no_typing_error_is() {
-        let (id, token) = draw_token(CommandId::new([3; 16]), &crate::tests::random()).unwrap();
+        let (id, token) = generate_token(CommandId::new([3; 16]), &crate::tests::random()).unwrap();
         assert_eq!(token.split('_').map(str::len).collect::<Vec<_>>(), [4, 8, 49]);
         assert_eq!(find_tokens(format!("TOKEN='{token}'\nplsd_ž").as_bytes()), [id]);
         for (position, bit) in (0..LENGTH).flat_map(|position| (0..8).map(move |bit| (position, bit))) {

@@ -31,9 +31,9 @@ use self::back_off::BackOff;
 pub(crate) use self::cross_site::{check_origin, check_token};
 pub(crate) use self::names::ServerNames;
 use self::one_time::OneTimePasswords;
-pub(crate) use self::one_time::draw_password;
+pub(crate) use self::one_time::generate_password;
 pub use self::secret::{LocalToken, NotALocalToken};
-pub(crate) use self::secret::{digest, draw, random_text};
+pub(crate) use self::secret::{digest, generate, random_text};
 pub(crate) use self::sessions::{LONGEST, LoginSession, SessionKey, Sessions};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Random};
@@ -96,7 +96,7 @@ impl Auth {
             passwords: OneTimePasswords::new(&random)?,
             hasher: password::Hasher::default(),
             token,
-            token_id: CredentialId::new(draw(&random)?),
+            token_id: CredentialId::new(generate(&random)?),
             metrics_token,
             cookie,
             random,

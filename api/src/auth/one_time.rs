@@ -49,7 +49,7 @@ impl OneTimePasswords {
 
     /// Makes a password. Only its hash is kept.
     pub(super) fn issue(&self, random: &Random, now: Instant) -> Result<String, NoRandomness> {
-        let password = draw_password(random)?;
+        let password = generate_password(random)?;
         let hash = hash(&normalised(&password), &self.salt);
         let mut pending = lock(&self.pending);
         if MOST_PENDING <= pending.len() {
@@ -74,11 +74,11 @@ impl OneTimePasswords {
 }
 
 /// Draws a password that people can copy by hand.
-pub(crate) fn draw_password(random: &Random) -> Result<String, NoRandomness> {
-    let mut draw = [0; CHARACTERS];
-    random(&mut draw)?;
+pub(crate) fn generate_password(random: &Random) -> Result<String, NoRandomness> {
+    let mut generate = [0; CHARACTERS];
+    random(&mut generate)?;
     let characters =
-        draw.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
+        generate.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
     let groups: Vec<String> = characters.chunks(GROUP).map(|group| group.iter().collect()).collect();
     Ok(groups.join("-"))
 }

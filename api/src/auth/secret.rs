@@ -16,11 +16,11 @@ const LENGTH: usize = 32;
 
 /// Thirty-two random bytes as base64url: 43 characters.
 pub(crate) fn random_text(random: &Random) -> Result<String, NoRandomness> {
-    Ok(URL_SAFE_NO_PAD.encode(draw::<LENGTH>(random)?))
+    Ok(URL_SAFE_NO_PAD.encode(generate::<LENGTH>(random)?))
 }
 
 /// Random bytes.
-pub(crate) fn draw<const N: usize>(random: &Random) -> Result<[u8; N], NoRandomness> {
+pub(crate) fn generate<const N: usize>(random: &Random) -> Result<[u8; N], NoRandomness> {
     let mut bytes = [0; N];
     random(&mut bytes).map(|()| bytes)
 }
@@ -48,7 +48,7 @@ pub struct NotALocalToken;
 
 impl LocalToken {
     /// Draws a new token; returns it with the text for its file.
-    pub fn draw(random: &Random) -> Result<(Self, String), NoRandomness> {
+    pub fn generate(random: &Random) -> Result<(Self, String), NoRandomness> {
         let text = random_text(random)?;
         Ok((Self(digest(&[text.as_bytes()])), text))
     }

@@ -41,7 +41,7 @@ async fn a_password_has_a_hundred_and_twenty_five_bits_in_five_groups() {
 
 #[test]
 fn a_local_token_can_be_read_from_its_file_and_is_not_printed() {
-    let (drawn, text) = LocalToken::draw(&random()).unwrap();
+    let (drawn, text) = LocalToken::generate(&random()).unwrap();
     let read = LocalToken::from_text(&format!("{text}\n")).unwrap();
     assert_eq!(read, drawn);
     assert!(read.is(&text));
@@ -55,7 +55,7 @@ fn a_local_token_can_be_read_from_its_file_and_is_not_printed() {
 fn without_random_bytes_there_is_no_password() {
     let broken: Random = Arc::new(|_| Err(NoRandomness));
     assert!(OneTimePasswords::new(&broken).is_err());
-    assert_eq!(LocalToken::draw(&broken), Err(NoRandomness));
+    assert_eq!(LocalToken::generate(&broken), Err(NoRandomness));
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use ring::hmac;
 use subtle::ConstantTimeEq;
 
 use super::digest;
-use super::one_time::{draw_password, normalised};
+use super::one_time::{generate_password, normalised};
 use crate::ports::{NoRandomness, Random};
 
 /// Recovery codes that a user gets.
@@ -53,8 +53,8 @@ pub(crate) fn code(seed: &[u8], step: u64) -> Option<String> {
     Some(format!("{:06}", number % 1_000_000))
 }
 
-pub(crate) fn draw_recovery_codes(random: &Random) -> Result<Vec<String>, NoRandomness> {
-    (0..RECOVERY_CODES).map(|_| draw_password(random)).collect()
+pub(crate) fn generate_recovery_codes(random: &Random) -> Result<Vec<String>, NoRandomness> {
+    (0..RECOVERY_CODES).map(|_| generate_password(random)).collect()
 }
 
 /// A recovery code has 125 random bits, so it needs no slow hash.

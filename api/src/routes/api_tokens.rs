@@ -79,7 +79,7 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     let owner = owner(&call)?;
     let posted: PostApiToken = call.json().await?;
     let (write, ports) = (call.write()?, &call.app.ports);
-    let (id, token) = api_token::draw_token(write.id, &ports.random)?;
+    let (id, token) = api_token::generate_token(write.id, &ports.random)?;
     let (hash, restrictions) = (api_token::hash(&token), dto::api_token::restrictions(&posted, ports.reads.now())?);
     let name = posted.name.trim().to_owned();
     let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, restrictions };

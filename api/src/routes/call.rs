@@ -250,7 +250,7 @@ impl Call {
 
     /// Keeps a body that has turned out to hold a password out of the command's id.
     pub(super) fn hide_body(&mut self) -> Result<(), ApiError> {
-        self.set_body_hash(auth::draw(&self.app.ports.random)?);
+        self.set_body_hash(auth::generate(&self.app.ports.random)?);
         self.is_body_secret = true;
         Ok(())
     }

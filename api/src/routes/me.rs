@@ -65,7 +65,7 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn offer_seed(call: Call) -> Result<Response, ApiError> {
-    let (user, seed) = (person(&call)?, auth::draw(&call.app.ports.random)?);
+    let (user, seed) = (person(&call)?, auth::generate(&call.app.ports.random)?);
     let offer = TotpOffer { secret: totp::seed_text(&seed), uri: totp::uri(&seed, &user.profile.email) };
     respond::json(StatusCode::OK, &offer)
 }
@@ -85,7 +85,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
             "it does not match; type the six digits again, and check the phone's clock",
         )
     })?;
-    let codes = totp::draw_recovery_codes(&call.app.ports.random)?;
+    let codes = totp::generate_recovery_codes(&call.app.ports.random)?;
     let recovery_codes = codes.iter().map(|code| totp::recovery_hash(code)).collect();
     let seed = credentials::seal_seed(&call.app, user.id, seed).await?;
     let enrolled = TotpEnrolled { user: user.person(), seed, step, recovery_codes };

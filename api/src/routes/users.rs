@@ -99,7 +99,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     match form.password {
         Some(_) if call.find_user(&user.to_string()).is_ok() => {}
         Some(password) => created.password = Some(credentials::seal_password(&call.app, user, password).await?),
-        None => (created.link, secret) = Some(credentials::draw_link(&call.app, INVITATION)?).unzip(),
+        None => (created.link, secret) = Some(credentials::generate_link(&call.app, INVITATION)?).unzip(),
     }
     let index = write.submit(&call.app.ports, CommandBody::account(created)).await?;
     respond::json(StatusCode::CREATED, &written(&call, user, secret, index)?)
@@ -131,7 +131,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 async fn issue_link(call: Call) -> Result<Response, ApiError> {
     let user = call.path_user()?;
     let (link, secret) =
-        credentials::draw_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
+        credentials::generate_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
     let index = call.submit(CommandBody::account(PasswordLinkIssued { user: user.person(), link })).await?;
     respond::json(StatusCode::CREATED, &written(&call, user.id, Some(secret), index)?)
 }

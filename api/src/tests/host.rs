@@ -46,7 +46,7 @@ impl Host {
         names: Vec<String>,
     ) -> Self {
         let (world, random) = (World::new(), random());
-        let (token, local_token) = LocalToken::draw(&random).unwrap();
+        let (token, local_token) = LocalToken::generate(&random).unwrap();
         let config = Config {
             transport,
             host_name: "pbx-a".to_owned(),

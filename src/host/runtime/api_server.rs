@@ -27,7 +27,7 @@ pub(crate) fn start(
 ) -> anyhow::Result<Server> {
     let data = DataDirectory::open(&config.data);
     let draw: Random = Arc::new(|bytes| getrandom::fill(bytes).map_err(|_| NoRandomness));
-    let (local_token, text) = LocalToken::draw(&draw)?;
+    let (local_token, text) = LocalToken::generate(&draw)?;
     data.replace(LOCAL_TOKEN, &text).context("leave the local token for the command line")?;
     let metrics_token = metrics_token(&data, &draw).context("keep the token of /metrics")?;
     let version = env!("CARGO_PKG_VERSION").to_owned();
@@ -93,7 +93,7 @@ fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalTok
     if kept.as_deref() != Some("") {
         tracing::warn!("{METRICS_TOKEN} was damaged and is replaced; give the new one to your monitoring");
     }
-    let (token, text) = LocalToken::draw(draw)?;
+    let (token, text) = LocalToken::generate(draw)?;
     data.replace(METRICS_TOKEN, &text)?;
     Ok(token)
 }

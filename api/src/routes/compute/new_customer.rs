@@ -143,7 +143,7 @@ fn user_command(
         last_name: last_name.trim().to_owned(),
         ..Profile::default()
     };
-    let (link, secret) = credentials::draw_link(&steps.app, INVITATION)?;
+    let (link, secret) = credentials::generate_link(&steps.app, INVITATION)?;
     let created = UserCreated { user: steps.user_id(), profile, password: None, link: Some(link) };
     Ok((CommandBody::account(created), secret))
 }

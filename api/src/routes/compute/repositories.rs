@@ -65,7 +65,7 @@ pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) ->
     check_repository_location(&location)?;
     let (app, write) = (call.app.clone(), call.write()?);
     app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
-    let made = password.is_none().then(|| auth::draw_password(&app.ports.random)).transpose()?;
+    let made = password.is_none().then(|| auth::generate_password(&app.ports.random)).transpose()?;
     let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
     let secrets =
         seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;

@@ -88,7 +88,7 @@ pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -
 /// The SIP accounts for a server from this template, each with a new password of 80 random bits.
 pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccount>, ApiError> {
     let account = |number: &str| {
-        let random: [u8; 16] = auth::draw(&call.app.ports.random)?;
+        let random: [u8; 16] = auth::generate(&call.app.ports.random)?;
         let character = |byte: &u8| PASSWORD_CHARACTERS.get(usize::from(byte % 32)).copied().map(char::from);
         let groups: Vec<String> =
             random.chunks(4).map(|group| group.iter().filter_map(character).collect()).collect();
@@ -101,7 +101,7 @@ pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccoun
 
 /// A root password that no person knows, for a server whose image has a public one.
 pub(super) async fn seal_random_password(call: &mut Call) -> Result<Option<Sealed>, ApiError> {
-    let random: [u8; 24] = auth::draw(&call.app.ports.random)?;
+    let random: [u8; 24] = auth::generate(&call.app.ports.random)?;
     seal_root_password(call, Some(STANDARD.encode(random))).await
 }
 
