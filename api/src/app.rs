@@ -14,12 +14,12 @@ use tokio::time::Instant;
 use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
 use crate::console::ConsoleFiles;
 use crate::limits::Limits;
-use crate::notes::Notes;
+use crate::audit_queue::AuditQueue;
 use crate::ports::{NoRandomness, Ports};
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 use crate::request::RequestIds;
-use crate::searches::Searches;
-use crate::sign_ins::SignIns;
+use crate::searches::SearchCaches;
+use crate::sign_ins::SignInQueue;
 use crate::streams::Streams;
 use crate::tls::Transport;
 use crate::write::IdempotencyKeys;
@@ -56,8 +56,8 @@ pub(crate) struct App {
     pub(crate) streams: Streams,
     /// One file is imported at a time: each may need some 64 MiB.
     pub(crate) importing: Semaphore,
-    pub(crate) searches: Searches,
-    pub(crate) orders: crate::pages::Orders,
+    pub(crate) searches: SearchCaches,
+    pub(crate) row_orders: crate::pages::RowOrderCache,
     pub(crate) ids: RequestIds,
     pub(crate) keys: IdempotencyKeys,
     /// Whether a quorum has confirmed that this host is up to date, since its start or since it
@@ -69,12 +69,12 @@ pub(crate) struct App {
     pub(crate) version: String,
     pub(crate) build: String,
     pub(crate) names: RwLock<ServerNames>,
-    pub(crate) certificates: crate::tls::ByName,
-    sign_ins: Mutex<SignIns>,
-    notes: Mutex<Notes>,
+    pub(crate) certificates: crate::tls::CertificatesByName,
+    sign_ins: Mutex<SignInQueue>,
+    audit_queue: Mutex<AuditQueue>,
     rate_limiter: Mutex<RateLimiter>,
     /// When the log has last recorded that a caller reads a system's calls, or also its messages.
-    pub(crate) call_readings: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
+    pub(crate) audited_call_reads: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
     /// Connections that were closed because no place was free.
     pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
@@ -108,8 +108,8 @@ impl App {
             auth: Auth::new([local_token, metrics_token], cookie, ports.random.clone())?,
             streams: Streams::new(&limits),
             importing: Semaphore::new(1),
-            searches: Searches::default(),
-            orders: Default::default(),
+            searches: SearchCaches::default(),
+            row_orders: Default::default(),
             keys: IdempotencyKeys::new(&ports.random)?,
             has_caught_up: AtomicBool::new(false),
             ids: RequestIds::new(u32::from_be_bytes(prefix)),
@@ -122,9 +122,9 @@ impl App {
             names: RwLock::new(ServerNames::new(names, &transport)),
             certificates: Default::default(),
             sign_ins: Mutex::default(),
-            notes: Mutex::default(),
+            audit_queue: Mutex::default(),
             rate_limiter: Mutex::default(),
-            call_readings: Mutex::default(),
+            audited_call_reads: Mutex::default(),
             refused_connections: AtomicU64::new(0),
             subscribers,
             stop,
@@ -132,13 +132,13 @@ impl App {
     }
 
     /// Sign-ins that wait for the log.
-    pub(crate) fn sign_ins(&self) -> MutexGuard<'_, SignIns> {
+    pub(crate) fn sign_ins(&self) -> MutexGuard<'_, SignInQueue> {
         lock(&self.sign_ins)
     }
 
     /// Requests and uses of tokens that wait for the log.
-    pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
-        lock(&self.notes)
+    pub(crate) fn audit_queue(&self) -> MutexGuard<'_, AuditQueue> {
+        lock(&self.audit_queue)
     }
 
     /// Takes one of the rations of a user and of a customer's partitions, if one is left.

@@ -25,7 +25,7 @@ pub mod incidents;
 mod limits;
 mod list_file;
 mod metrics;
-mod notes;
+mod audit_queue;
 pub mod offline;
 #[cfg(test)]
 mod openapi;

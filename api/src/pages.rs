@@ -22,7 +22,7 @@ const MAX_ROWS: usize = 1 << 20;
 /// The hash of a reader, a path, and the query without its page.
 type ListId = [u8; 32];
 
-struct Order {
+struct CachedRowOrder {
     list: ListId,
     /// The entries at which the list had it.
     as_of: RangeInclusive<LogIndex>,
@@ -31,18 +31,18 @@ struct Order {
 
 /// The orders that were shown, the one that was used last at the end.
 #[derive(Clone, Default)]
-pub(crate) struct Orders(Arc<Mutex<VecDeque<Order>>>);
+pub(crate) struct RowOrderCache(Arc<Mutex<VecDeque<CachedRowOrder>>>);
 
 /// The list that one request reads.
 #[derive(Clone, Default)]
 pub(crate) struct Pages {
-    orders: Orders,
+    row_orders: RowOrderCache,
     list: ListId,
     /// The order that the reader has asked for.
     held: Option<(LogIndex, Arc<[u64]>)>,
 }
 
-impl Orders {
+impl RowOrderCache {
     /// Refuses an `as_of` whose order this host lacks, unless that is the present one.
     pub(crate) fn open(
         &self,
@@ -50,38 +50,38 @@ impl Orders {
         as_of: Option<LogIndex>,
         applied: LogIndex,
     ) -> Result<Pages, ApiError> {
-        let mut orders = lock(&self.0);
+        let mut row_orders = lock(&self.0);
         let position = as_of
-            .and_then(|as_of| orders.iter().rposition(|own| own.list == list && own.as_of.contains(&as_of)));
-        let order = position.and_then(|position| orders.remove(position));
+            .and_then(|as_of| row_orders.iter().rposition(|own| own.list == list && own.as_of.contains(&as_of)));
+        let order = position.and_then(|position| row_orders.remove(position));
         let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
-        orders.extend(order);
+        row_orders.extend(order);
         if held.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
             let advice =
                 "this host does not have the list as of that entry; read its first page again, without as_of";
             return Err(ApiError::new(Code::ListChanged, advice));
         }
-        Ok(Pages { orders: self.clone(), list, held })
+        Ok(Pages { row_orders: self.clone(), list, held })
     }
 
     fn remember(&self, list: ListId, as_of: LogIndex, rows: Vec<u64>) {
-        let mut orders = lock(&self.0);
-        let last = orders
+        let mut row_orders = lock(&self.0);
+        let last = row_orders
             .iter()
             .enumerate()
             .filter(|(_, own)| own.list == list)
             .max_by_key(|(_, own)| *own.as_of.end());
         let same = last.filter(|(_, own)| *own.rows == *rows).map(|(position, _)| position);
-        let order = match same.and_then(|position| orders.remove(position)) {
+        let order = match same.and_then(|position| row_orders.remove(position)) {
             Some(same) => {
-                Order { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
+                CachedRowOrder { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
             }
-            None => Order { list, as_of: as_of..=as_of, rows: rows.into() },
+            None => CachedRowOrder { list, as_of: as_of..=as_of, rows: rows.into() },
         };
-        orders.push_back(order);
-        let mut all: usize = orders.iter().map(|own| own.rows.len()).sum();
-        while MAX_ORDERS < orders.len() || MAX_ROWS < all {
-            all -= orders.pop_front().map_or(all, |gone| gone.rows.len());
+        row_orders.push_back(order);
+        let mut all: usize = row_orders.iter().map(|own| own.rows.len()).sum();
+        while MAX_ORDERS < row_orders.len() || MAX_ROWS < all {
+            all -= row_orders.pop_front().map_or(all, |gone| gone.rows.len());
         }
     }
 }
@@ -104,7 +104,7 @@ impl Pages {
         let Some((as_of, order)) = &self.held else {
             let total = all.len();
             if page.take != usize::MAX {
-                self.orders.remember(self.list, views.applied(), hashes);
+                self.row_orders.remember(self.list, views.applied(), hashes);
             }
             let items = all.into_iter().skip(page.skip).take(page.take).collect();
             return List { total, ..List::whole(items, views.applied(), now) };

@@ -16,24 +16,24 @@ const MAX_KEPT: usize = 4;
 
 /// The latest results.
 #[derive(Default)]
-pub(crate) struct Searches {
-    pub(crate) blocks: Kept<BlockKey>,
-    pub(crate) lists: Kept<IpNet>,
-    pub(crate) countries: Kept<BlockedCountry>,
+pub(crate) struct SearchCaches {
+    pub(crate) blocks: SearchCache<BlockKey>,
+    pub(crate) lists: SearchCache<IpNet>,
+    pub(crate) countries: SearchCache<BlockedCountry>,
 }
 
 /// Results by their question, the latest last.
-pub(crate) struct Kept<T>(Mutex<VecDeque<(String, Answer<T>)>>);
+pub(crate) struct SearchCache<T>(Mutex<VecDeque<(String, Answer<T>)>>);
 
 type Answer<T> = Arc<OnceCell<Arc<Vec<T>>>>;
 
-impl<T> Default for Kept<T> {
+impl<T> Default for SearchCache<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T> Kept<T> {
+impl<T> SearchCache<T> {
     /// The result for a question; `search` finds it, unless it is kept or being searched for.
     pub(crate) async fn get(
         &self,
@@ -65,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_question_is_searched_once_until_others_displace_it() {
-        let kept = Kept::default();
+        let kept = SearchCache::default();
         let ask = async |question: usize, found: usize| {
             let search = std::future::ready(Ok(vec![found]));
             kept.get(question.to_string(), search).await.unwrap()[0]

@@ -65,7 +65,7 @@ pub struct Server {
 /// Replaces the server's certificate, from the next connection on.
 #[derive(Clone)]
 pub struct CertificateSetter {
-    by_name: tls::ByName,
+    by_name: tls::CertificatesByName,
     acceptor: Arc<watch::Sender<Option<TlsAcceptor>>>,
 }
 
@@ -194,7 +194,7 @@ pub fn is_serving_a_connection() -> bool {
 /// What each connection needs from the accept loop.
 #[derive(Clone)]
 struct AcceptLoop {
-    by_name: tls::ByName,
+    by_name: tls::CertificatesByName,
     acceptor: watch::Receiver<Option<TlsAcceptor>>,
     limits: Limits,
     stop: watch::Receiver<bool>,

@@ -42,7 +42,7 @@ impl SignInReporter {
                     if let CommandBody::Account(event) = body
                         && let AccountEvent::RequestNoted(note) = *event
                     {
-                        app.notes().put_back(note);
+                        app.audit_queue().put_back(note);
                     }
                     return Err(SubmitError::Rejected(refusal));
                 }
@@ -95,7 +95,7 @@ impl SignInReporter {
             }
         }
         if sign_ins.next(now).is_none()
-            && let Some(note) = app.notes().take(now)
+            && let Some(note) = app.audit_queue().take(now)
         {
             sign_ins.push(Caller::SYSTEM, note);
         }

@@ -29,7 +29,7 @@ pub(crate) struct Report {
 
 /// What the log does not have yet, and the counts since the start.
 #[derive(Debug, Default)]
-pub(crate) struct SignIns {
+pub(crate) struct SignInQueue {
     waiting: VecDeque<Report>,
     numbered: u64,
     failures: Option<SignInsFailed>,
@@ -39,7 +39,7 @@ pub(crate) struct SignIns {
     pub(crate) refused: u64,
 }
 
-impl SignIns {
+impl SignInQueue {
     pub(crate) fn push(&mut self, by: Caller, body: CommandBody) {
         if MOST_WAITING <= self.waiting.len() {
             self.waiting.pop_front();
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_day_of_guessing_makes_a_bounded_number_of_entries_that_count_every_guess() {
-        let (mut sign_ins, start, mut reported) = (SignIns::default(), Instant::now(), Vec::new());
+        let (mut sign_ins, start, mut reported) = (SignInQueue::default(), Instant::now(), Vec::new());
         for second in 0..=86_400_u32 {
             sign_ins.fail(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
             if let Some(Report { number, body: CommandBody::RecordFailedSignIns(failed), .. }) =

@@ -11,7 +11,7 @@ use thiserror::Error;
 use tokio_rustls::TlsAcceptor;
 
 /// The certificates of an authority, by the name for which a client must ask to get one.
-pub(crate) type ByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfig>>>>;
+pub(crate) type CertificatesByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfig>>>>;
 
 /// How the server is reached.
 #[derive(Clone, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use rustls::server::ParsedCertificate;
 
 use super::cross_site::text;
 use crate::error::{ApiError, Code};
-use crate::tls::{ByName, Transport};
+use crate::tls::{CertificatesByName, Transport};
 
 /// Configured names, those in the certificate, `localhost`, and every IP address: an address cannot
 /// be pointed elsewhere.
@@ -32,7 +32,7 @@ impl ServerNames {
     }
 
     /// Refuses a request unless it has one `Host` header with a name of this server, on any port.
-    pub(crate) fn check(&self, headers: &HeaderMap, certified: &ByName) -> Result<(), ApiError> {
+    pub(crate) fn check(&self, headers: &HeaderMap, certified: &CertificatesByName) -> Result<(), ApiError> {
         let authority = text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
             ApiError::new(Code::UnknownHost, "send one Host header, such as Host: 192.0.2.1:8443")

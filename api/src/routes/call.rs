@@ -179,7 +179,7 @@ impl Call {
         let reader = self.caller()?.verified_credential.credential.id.to_string();
         parts.extend([self.request.path.as_bytes(), reader.as_bytes()]);
         let applied = *self.app.ports.reads.subscribe().borrow();
-        self.pages = self.app.orders.open(auth::digest(&parts), as_of, applied)?;
+        self.pages = self.app.row_orders.open(auth::digest(&parts), as_of, applied)?;
         Ok(())
     }
 

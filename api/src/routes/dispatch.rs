@@ -79,7 +79,7 @@ async fn answer(
     if is_noted {
         note.caller.request = Some(Box::new(Arc::unwrap_or_clone(asked)));
         let note = RequestNoted { status: status.as_u16(), code: Text::new(code.as_bytes()), ..note };
-        app.notes().push(note, app.clock());
+        app.audit_queue().push(note, app.clock());
     }
     answer
 }
@@ -138,7 +138,7 @@ fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: &
     if let Some(token) = token {
         let word = asked.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
         let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
-        app.notes().note_use(TokenUse { token, at, address, client });
+        app.audit_queue().note_use(TokenUse { token, at, address, client });
     }
     let mut identified = CallerIdentified::default();
     if caller.is_none_or(|caller| caller.rights.user.is_some()) {

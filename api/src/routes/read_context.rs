@@ -27,7 +27,7 @@ use crate::dto::compute::ComputeView;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
 use crate::ports::{At, ClusterView, Past};
-use crate::searches::Kept;
+use crate::searches::SearchCache;
 
 /// The read models that a read shows, as fresh or as old as the caller wants them.
 pub(super) struct ReadContext {
@@ -144,7 +144,7 @@ impl ReadContext {
     /// same question has the same answer: a reader who turns pages has one search.
     pub(super) fn search<T: Send + Sync + 'static>(
         self: &Arc<Self>,
-        kept: fn(&App) -> &Kept<T>,
+        kept: fn(&App) -> &SearchCache<T>,
         question: String,
         search: impl FnOnce(&Self) -> Vec<T> + Send + 'static,
     ) -> impl Future<Output = Result<Arc<Vec<T>>, ApiError>> + Send {
@@ -155,7 +155,7 @@ impl ReadContext {
     pub(super) async fn search_for<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         time: Duration,
-        kept: fn(&App) -> &Kept<T>,
+        kept: fn(&App) -> &SearchCache<T>,
         question: String,
         search: impl FnOnce(&Self) -> Vec<T> + Send + 'static,
     ) -> Result<Arc<Vec<T>>, ApiError> {

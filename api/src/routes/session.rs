@@ -95,7 +95,7 @@ fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: 
         let caller =
             CallerIdentified { user, token_name: None, request: Some(Box::new((*call.asked).clone())) };
         let (status, code) = (error.status().as_u16(), Text::new(error.code().as_bytes()));
-        app.notes().push(
+        app.audit_queue().push(
             RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },
             app.clock(),
         );

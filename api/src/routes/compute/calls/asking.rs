@@ -306,7 +306,7 @@ async fn record(
     let (app, caller) = (Arc::clone(&call.app), call.caller()?.name.clone());
     let (key, now) = (|system| (caller.clone(), system, has_messages), app.clock());
     {
-        let mut readings = lock(&app.call_readings);
+        let mut readings = lock(&app.audited_call_reads);
         readings.retain(|_, at| now.duration_since(*at) < RECORD_LASTS);
         systems.retain(|system| !readings.contains_key(&key(*system)));
     }
@@ -322,7 +322,7 @@ async fn record(
         has_messages,
     )))
     .await?;
-    let mut readings = lock(&app.call_readings);
+    let mut readings = lock(&app.audited_call_reads);
     let room = MAX_READINGS.saturating_sub(readings.len());
     readings.extend(systems.into_iter().take(room).map(|system| (key(system), now)));
     Ok(())

@@ -17,24 +17,24 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 /// What the log does not have yet.
 #[derive(Debug, Default)]
-pub(crate) struct Notes {
+pub(crate) struct AuditQueue {
     waiting: VecDeque<RequestNoted>,
     rate_limiter: RateLimiter,
     /// The last note beyond a ration with the count of the others, and when it is due.
-    beyond: Option<(RequestNoted, Instant)>,
+    overflow: Option<(RequestNoted, Instant)>,
     /// One for each token at most.
     uses: BTreeMap<ApiTokenId, TokenUse>,
     uses_due: Option<Instant>,
 }
 
-impl Notes {
+impl AuditQueue {
     pub(crate) fn push(&mut self, note: RequestNoted, now: Instant) {
         if self.waiting.len() < MOST_WAITING && (note.code.is_empty() || self.try_acquire(&note, now)) {
             return self.waiting.push_back(note);
         }
         let (left_out, due) =
-            self.beyond.take().map_or((0, now + MINUTE), |(last, due)| (last.left_out + 1, due));
-        self.beyond = Some((RequestNoted { left_out, ..note }, due));
+            self.overflow.take().map_or((0, now + MINUTE), |(last, due)| (last.left_out + 1, due));
+        self.overflow = Some((RequestNoted { left_out, ..note }, due));
     }
 
     /// Takes back a note that the log has no room for yet.
@@ -54,7 +54,7 @@ impl Notes {
             self.uses_due = self.uses.is_empty().then_some(now + MINUTE);
             return Some(CommandBody::account(ApiTokensUsed { uses }));
         }
-        let counted = self.beyond.take_if(|(_, due)| *due <= now).map(|(note, _)| note);
+        let counted = self.overflow.take_if(|(_, due)| *due <= now).map(|(note, _)| note);
         counted.or_else(|| self.waiting.pop_front()).map(CommandBody::account)
     }
 
@@ -76,15 +76,15 @@ mod tests {
 
     #[test]
     fn an_hour_of_refusals_makes_few_entries_that_count_them_all() {
-        let (mut notes, start, mut counts) = (Notes::default(), Instant::now(), Vec::new());
+        let (mut audit_queue, start, mut counts) = (AuditQueue::default(), Instant::now(), Vec::new());
         for second in 0..4_000_u32 {
             let now = start + Duration::from_secs(second.into());
             let (at, requested, caller, left_out) = Default::default();
             let (address, code) = (second.to_be_bytes().into(), Text::new(b"unauthenticated"));
             if second < 3_600 {
-                notes.push(RequestNoted { at, address, requested, caller, status: 401, code, left_out }, now);
+                audit_queue.push(RequestNoted { at, address, requested, caller, status: 401, code, left_out }, now);
             }
-            while let Some(CommandBody::Account(event)) = notes.take(now) {
+            while let Some(CommandBody::Account(event)) = audit_queue.take(now) {
                 let AccountEvent::RequestNoted(note) = *event else { panic!("{event:?}") };
                 counts.push(1 + note.left_out);
             }
