@@ -153,7 +153,7 @@ fn respond(
     if let Ok(tag) = HeaderValue::from_str(&tag) {
         headers.insert(ETAG, tag);
     }
-    guard(headers);
+    add_security_headers(headers);
     response
 }
 
@@ -162,11 +162,11 @@ fn placeholder() -> Response {
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type("index.html")));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static(ASK_AGAIN));
-    guard(headers);
+    add_security_headers(headers);
     response
 }
 
-fn guard(headers: &mut HeaderMap) {
+fn add_security_headers(headers: &mut HeaderMap) {
     for (name, value) in HEADERS {
         headers.insert(name, HeaderValue::from_static(value));
     }

@@ -149,10 +149,10 @@ codes! {
 
 /// Why a request was not carried out. Boxed, so that the results of handlers stay small.
 #[derive(Debug)]
-pub(crate) struct ApiError(Box<Answer>);
+pub(crate) struct ApiError(Box<ApiErrorInner>);
 
 #[derive(Debug)]
-struct Answer {
+struct ApiErrorInner {
     problem: Problem,
     status: StatusCode,
     retry_after: Option<Duration>,
@@ -164,7 +164,7 @@ struct Answer {
 impl ApiError {
     /// An error with a sentence for people: what is wrong and what to do.
     pub(crate) fn new(code: Code, detail: impl Into<String>) -> Self {
-        Self(Box::new(Answer {
+        Self(Box::new(ApiErrorInner {
             problem: Problem {
                 title: code.title().to_owned(),
                 status: code.status().as_u16(),
@@ -296,7 +296,7 @@ impl ApiError {
 
     /// The answer on the wire.
     pub(crate) fn into_response(self, request_id: &str) -> Response {
-        let Answer { mut problem, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
+        let ApiErrorInner { mut problem, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
         problem.r#type = format!("urn:palisade:problem:{}", problem.code);
         problem.request_id = request_id.to_owned();
         problem.brief = without_shell_advice(&problem.detail);

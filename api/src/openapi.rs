@@ -15,7 +15,7 @@ use std::fs;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use self::operation::{Described, problem};
+use self::operation::{OperationDocs, problem};
 use crate::routes::{PREFIX, routes};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -47,7 +47,7 @@ fn paths(components: &Value) -> Value {
     for route in routes() {
         let name = format!("{} {}", route.method, route.path);
         let entry = described.remove(&name).unwrap_or_else(|| panic!("openapi/operations/ lacks {name}"));
-        let entry: Described = serde_json::from_value(entry)
+        let entry: OperationDocs = serde_json::from_value(entry)
             .unwrap_or_else(|error| panic!("openapi/operations/, {name}: {error}"));
         paths[route.path][route.method.as_str().to_lowercase()] = entry.operation(route, components);
     }

@@ -89,7 +89,7 @@ impl RowOrderCache {
 impl Pages {
     /// One page of these rows. `key` tells a row from the others. Under `as_of` a page lacks the rows
     /// that have gone since, and new rows are on no page.
-    pub(crate) fn cut<T, K: Hash>(
+    pub(crate) fn page<T, K: Hash>(
         &self,
         (views, now): (&ReadModels, Timestamp),
         (all, page): (Vec<T>, Page),

@@ -29,7 +29,7 @@ pub(crate) struct Connection {
     /// Whether that is on this machine.
     pub(crate) is_local: bool,
     /// Notified to close the connection at once, if its client reads an event stream too slowly.
-    pub(crate) cut: Arc<Notify>,
+    pub(crate) disconnect: Arc<Notify>,
     /// Its place, if that is one of the spare ones.
     pub(crate) spare_slot: Option<Arc<SpareSlot>>,
     /// Lifts the connection's time limit for writes.

@@ -233,7 +233,7 @@ impl AcceptLoop {
                 let known = Connection {
                     remote,
                     is_local,
-                    cut: Arc::new(Notify::new()),
+                    disconnect: Arc::new(Notify::new()),
                     spare_slot: spare_slot.clone(),
                     stall_exemption: StallExemption::default(),
                 };
@@ -296,7 +296,7 @@ impl AcceptLoop {
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        let (remote, cut) = (known.remote, Arc::clone(&known.cut));
+        let (remote, cut) = (known.remote, Arc::clone(&known.disconnect));
         let introduced = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(known.clone());
             service.call(request)

@@ -123,7 +123,7 @@ impl Viewer<'_> {
     }
 
     /// Whether a customer sees an event. Takes out what it says of others.
-    fn cut_for_customer(self, event: &mut Event, at: Timestamp) -> bool {
+    fn redact_for_customer(self, event: &mut Event, at: Timestamp) -> bool {
         let is_own = |name: &str| self.sees_partition(name, at);
         if let Event::Mail(event) = event
             && let MailEvent::AlertsRaised(AlertsRaised { alerts, .. })
@@ -157,7 +157,7 @@ impl Viewer<'_> {
     pub(crate) fn hide_events(self, entry: &mut Envelope) {
         let at = entry.accepted_at;
         if !self.rights.reaches(SYSTEM) {
-            return entry.events.retain_mut(|recorded| self.cut_for_customer(&mut recorded.event, at));
+            return entry.events.retain_mut(|recorded| self.redact_for_customer(&mut recorded.event, at));
         }
         let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.

@@ -33,10 +33,10 @@ const LONGEST_SHOWN: usize = 200;
 
 /// Untrusted text as one short, printable line.
 pub(crate) fn shown(text: &Text) -> String {
-    cut(&text.visible())
+    truncate(&text.visible())
 }
 
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     match text.char_indices().nth(LONGEST_SHOWN) {
         None => text.to_owned(),
         Some((end, _)) => [text.get(..end).unwrap_or_default(), "…"].concat(),
@@ -49,10 +49,10 @@ mod tests {
 
     #[test]
     fn long_text_ends_in_an_ellipsis_at_a_character() {
-        assert_eq!(cut(&"ž".repeat(LONGEST_SHOWN)).chars().count(), LONGEST_SHOWN);
-        let cut = cut(&"ž".repeat(LONGEST_SHOWN + 1));
-        assert_eq!(cut.chars().count(), LONGEST_SHOWN + 1);
-        assert!(cut.ends_with("ž…"));
+        assert_eq!(truncate(&"ž".repeat(LONGEST_SHOWN)).chars().count(), LONGEST_SHOWN);
+        let truncate = truncate(&"ž".repeat(LONGEST_SHOWN + 1));
+        assert_eq!(truncate.chars().count(), LONGEST_SHOWN + 1);
+        assert!(truncate.ends_with("ž…"));
     }
 
     #[test]

@@ -26,7 +26,7 @@ pub(crate) fn parse_preset(PutPreset { preset }: &PutPreset) -> Result<Preset, A
 
 /// All settings, as a client wants them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct RequestedSettings {
     sip_ports: Vec<PortRange>,
     bad_registrations_per_minute: u32,
     block_seconds: Vec<u64>,
@@ -114,7 +114,7 @@ pub(crate) fn patched(
         .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))
 }
 
-impl TryFrom<PutFirewallSettings> for Wanted {
+impl TryFrom<PutFirewallSettings> for RequestedSettings {
     type Error = ApiError;
 
     fn try_from(put: PutFirewallSettings) -> Result<Self, ApiError> {
@@ -172,7 +172,7 @@ pub(crate) fn check_version(put: &PutFirewallSettings, expected: u64) -> Result<
     }
 }
 
-impl Wanted {
+impl RequestedSettings {
     /// The differences from the current settings.
     pub(crate) fn changes(self, settings: &Settings) -> Vec<SettingChange> {
         let Self {
@@ -300,7 +300,7 @@ mod tests {
     fn refused(change: impl FnOnce(&mut PutFirewallSettings)) -> String {
         let mut put = put();
         change(&mut put);
-        let error = Wanted::try_from(put).unwrap_err();
+        let error = RequestedSettings::try_from(put).unwrap_err();
         assert_eq!(error.code(), "invalid_field");
         error.detail().to_owned()
     }
@@ -308,14 +308,14 @@ mod tests {
     #[test]
     fn settings_given_back_as_they_were_read_change_nothing() {
         let settings = Settings::default();
-        assert_eq!(Wanted::try_from(put()).unwrap().changes(&settings), vec![]);
+        assert_eq!(RequestedSettings::try_from(put()).unwrap().changes(&settings), vec![]);
     }
 
     #[test]
     fn a_request_that_keeps_the_settings_changes_nothing() {
         let settings = Settings { feed_quorum: 3, block_threshold: 7, ..Settings::default() };
         let kept = PutFirewallSettings::keeping(&firewall_settings(&settings, false, Timestamp::ZERO));
-        assert_eq!(Wanted::try_from(kept).unwrap().changes(&settings), vec![]);
+        assert_eq!(RequestedSettings::try_from(kept).unwrap().changes(&settings), vec![]);
     }
 
     #[test]
@@ -328,7 +328,7 @@ mod tests {
         };
         let members = serde_json::from_value(serde_json::to_value(patch).unwrap()).unwrap();
         let put = patched(&firewall_settings(&settings, false, Timestamp::ZERO), members).unwrap();
-        assert_eq!(Wanted::try_from(put).unwrap().changes(&settings), [SettingChange::FeedQuorum(3)]);
+        assert_eq!(RequestedSettings::try_from(put).unwrap().changes(&settings), [SettingChange::FeedQuorum(3)]);
     }
 
     #[test]
@@ -336,7 +336,7 @@ mod tests {
         let mut put = put();
         put.bad_registrations_per_minute = 5;
         put.mode = "watch".into();
-        let changes = Wanted::try_from(put).unwrap().changes(&Settings::default());
+        let changes = RequestedSettings::try_from(put).unwrap().changes(&Settings::default());
         let expected =
             vec![SettingChange::BadRegistrationsPerMinute(5), SettingChange::Mode(EnforcementMode::Watch)];
         assert_eq!(changes, expected);
@@ -347,7 +347,7 @@ mod tests {
         let mut put = put();
         put.rules =
             BTreeMap::from([("sweep".to_owned(), "observe".into()), ("decoy".to_owned(), "enforce".into())]);
-        let changes = Wanted::try_from(put).unwrap().changes(&Settings::default());
+        let changes = RequestedSettings::try_from(put).unwrap().changes(&Settings::default());
         assert_eq!(changes, [SettingChange::RuleMode { rule: Rule::Sweep, mode: RuleMode::Observe }]);
     }
 

@@ -26,7 +26,7 @@ const LISTS: [(&str, &[&str]); 11] = [
 /// Members that tell a reader which item has changed, if its id does not.
 const NAMES: [&str; 3] = ["name", "email", "kind"];
 /// Members that change by themselves as time passes, or that repeat another list.
-const PASSING: [&str; 6] =
+const VOLATILE_MEMBERS: [&str; 6] =
     ["age_seconds", "duration_ms", "usual_duration_ms", "next_run_at", "next_24_hours", "last_run"];
 
 /// What differs between two times. An item has the members of its view.
@@ -94,7 +94,7 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
         match before.remove(&name) {
             None => added.push(item),
             Some(held) => {
-                let changes = members(&lasting(held), &lasting(item.clone()));
+                let changes = members(&without_volatile_members(held), &without_volatile_members(item.clone()));
                 let names = NAMES.iter().filter(|name| item.get(name).is_some());
                 let named =
                     key.iter().chain(names).map(|member| ((*member).to_owned(), member_of(&item, member)));
@@ -108,12 +108,12 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
 }
 
 /// An item without its [`PASSING`] members, at any depth.
-fn lasting(mut item: Value) -> Value {
+fn without_volatile_members(mut item: Value) -> Value {
     if let Some(members) = item.as_object_mut() {
-        members.retain(|name, _| !PASSING.contains(&name.as_str()));
-        members.values_mut().for_each(|member| *member = lasting(member.take()));
+        members.retain(|name, _| !VOLATILE_MEMBERS.contains(&name.as_str()));
+        members.values_mut().for_each(|member| *member = without_volatile_members(member.take()));
     }
-    item.as_array_mut().into_iter().flatten().for_each(|member| *member = lasting(member.take()));
+    item.as_array_mut().into_iter().flatten().for_each(|member| *member = without_volatile_members(member.take()));
     item
 }
 

@@ -20,7 +20,7 @@ const READ_HEADERS: [(&str, &str); 4] = [
 /// An entry of `openapi/operations/`. A string in place of an object names a component.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(super) struct Described {
+pub(super) struct OperationDocs {
     operation_id: String,
     summary: String,
     reads: Option<Reads>,
@@ -46,7 +46,7 @@ enum Reads {
     Past,
 }
 
-impl Described {
+impl OperationDocs {
     pub(super) fn operation(&self, route: &Route, components: &Value) -> Value {
         let mut operation = json!({
             "operationId": self.operation_id,

@@ -56,7 +56,7 @@ struct Query {
 
 /// Which blocks a request is about.
 #[derive(Debug)]
-struct Wanted {
+struct BlockFilter {
     text: Option<TextFilter>,
     attack: Option<AttackKind>,
     country: Option<Country>,
@@ -65,7 +65,7 @@ struct Wanted {
     order: SortOrder,
 }
 
-impl Wanted {
+impl BlockFilter {
     const ALL: Self = Self {
         text: None,
         attack: None,
@@ -123,7 +123,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::of_settled_host(&mut call).await?);
     let asked: Query = call.query()?;
     let page = page::parse(asked.page, asked.per)?;
-    let wanted = Wanted::parse(&asked)?;
+    let wanted = BlockFilter::parse(&asked)?;
     context.catch_up(asked.as_of.map(LogIndex::new)).await?;
     let (cluster, now) = (context.cluster(), context.now());
     let as_of = asked.as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
@@ -168,12 +168,12 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let question = as_of.to_string();
     let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
     let (now, rows) = (context.now(), (counts.to_vec(), page));
-    context.json(&context.view(|views| call.pages.cut((views, now), rows, |own| own.country.clone())))
+    context.json(&context.view(|views| call.pages.page((views, now), rows, |own| own.country.clone())))
 }
 
 /// Counts each blocked address and network once.
 fn count(context: &ReadContext, as_of: LogIndex) -> Vec<BlockedCountry> {
-    let keys = Wanted::ALL.search(context, as_of).hits;
+    let keys = BlockFilter::ALL.search(context, as_of).hits;
     let mut networks: Vec<IpNet> = keys.keys().map(|key| key.network()).collect();
     networks.sort_unstable();
     networks.dedup();

@@ -27,7 +27,7 @@ pub(crate) struct Call {
     pub(super) app: Arc<App>,
     pub(super) request: Request,
     /// The request as the audit log has it.
-    pub(super) asked: Arc<HttpRequest>,
+    pub(super) audit_request: Arc<HttpRequest>,
     caller: Option<Principal>,
     path_values: PathValues,
     /// The body or its hash, once it was read: it tells a repeated write from another one.
@@ -50,12 +50,12 @@ impl Call {
         request: Request,
         caller: Option<Principal>,
         path_values: PathValues,
-        asked: Arc<HttpRequest>,
+        audit_request: Arc<HttpRequest>,
     ) -> Self {
         Self {
             app,
             request,
-            asked,
+            audit_request,
             caller,
             path_values,
             body: Bytes::new(),
@@ -71,8 +71,8 @@ impl Call {
     pub(super) fn on_present_state(&self, body: Bytes) -> Self {
         let request = self.request.again(body, &self.app.limits);
         let app = Arc::clone(&self.app);
-        let asked = Arc::clone(&self.asked);
-        let call = Self::new(app, request, self.caller.clone(), self.path_values.clone(), asked);
+        let audit_request = Arc::clone(&self.audit_request);
+        let call = Self::new(app, request, self.caller.clone(), self.path_values.clone(), audit_request);
         Self {
             read_at: Some(self.app.ports.reads.views().applied()),
             is_confirmed: self.is_confirmed,
@@ -133,12 +133,12 @@ impl Call {
 
     /// The caller as events name it.
     pub(super) fn actor(&self) -> Result<Actor, ApiError> {
-        Ok(self.by()?.actor)
+        Ok(self.audit_caller()?.actor)
     }
 
     /// The caller with the credential, for the leader's check and the log.
-    pub(super) fn by(&self) -> Result<Caller, ApiError> {
-        let request = Some(Box::new(HttpRequest::clone(&self.asked)));
+    pub(super) fn audit_caller(&self) -> Result<Caller, ApiError> {
+        let request = Some(Box::new(HttpRequest::clone(&self.audit_request)));
         Ok(Caller { request, read_at: self.read_at, ..self.caller()?.caller() })
     }
 
@@ -265,7 +265,7 @@ impl Call {
         let Request { method, path, query, headers, .. } = &self.request;
         let (caller, method) = (&self.caller()?.name, method.as_str());
         let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
-        let write = IdempotentWrite::new(headers, &self.app.keys, self.by()?, request)?;
+        let write = IdempotentWrite::new(headers, &self.app.keys, self.audit_caller()?, request)?;
         if self.is_body_secret { Ok(write.unchecked()) } else { write.checked() }
     }
 

@@ -11,7 +11,7 @@ pub(super) mod certificates;
 pub(super) mod customers;
 pub(super) mod deleted;
 mod each_server;
-mod entering;
+mod server_access;
 pub(super) mod exec;
 pub(super) mod metrics;
 pub(super) mod files;
@@ -91,7 +91,7 @@ fn paginate<T, K: std::hash::Hash>(
     rows: (Vec<T>, Page),
     key: impl Fn(&T) -> K,
 ) -> List<T> {
-    pages.cut((shown.views, shown.now), rows, key)
+    pages.page((shown.views, shown.now), rows, key)
 }
 
 /// Finds a virtual server by id or name, within the partitions that the caller may access.

@@ -42,17 +42,17 @@ async fn answer(
     path_values: PathValues,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let asked = Arc::new(describe(route, &request));
+    let audit_request = Arc::new(describe(route, &request));
     let caller = authenticate(&app, route.permission, &mut request).await;
     let known = caller.as_ref().ok().and_then(Option::as_ref);
     let name = known.map(|caller| caller.name.clone());
-    let mut note = begin_note(&app, known, &request, &asked);
+    let mut note = begin_note(&app, known, &request, &audit_request);
     // A browser whose session is over is refused, too, and that is not worth a record.
     let has_credential = known.is_some() || request.headers.contains_key(AUTHORIZATION);
     let request_id = request.id.clone();
     let admitted = match caller {
         Ok(caller) => {
-            admit(route, Call::new(Arc::clone(&app), request, caller, path_values, Arc::clone(&asked))).await
+            admit(route, Call::new(Arc::clone(&app), request, caller, path_values, Arc::clone(&audit_request))).await
         }
         Err(error) => Err(error),
     };
@@ -77,7 +77,7 @@ async fn answer(
         _ => is_turned_away || route.audit != Audit::Nothing,
     };
     if is_noted {
-        note.caller.request = Some(Box::new(Arc::unwrap_or_clone(asked)));
+        note.caller.request = Some(Box::new(Arc::unwrap_or_clone(audit_request)));
         let note = RequestNoted { status: status.as_u16(), code: Text::new(code.as_bytes()), ..note };
         app.audit_queue().push(note, app.clock());
     }
@@ -132,11 +132,11 @@ fn describe(route: &Route, request: &Request) -> HttpRequest {
 }
 
 /// The note of a request without the request itself and its outcome. Also notes the use of a token.
-fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, asked: &HttpRequest) -> RequestNoted {
+fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, audit_request: &HttpRequest) -> RequestNoted {
     let (at, address) = (app.ports.reads.now(), request.address());
     let token = caller.and_then(|caller| caller.rights.token);
     if let Some(token) = token {
-        let word = asked.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
+        let word = audit_request.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
         let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
         app.audit_queue().note_use(TokenUse { token, at, address, client });
     }

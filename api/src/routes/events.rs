@@ -129,7 +129,7 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         messages: sender,
         applied: app.ports.reads.subscribe(),
         seen: None,
-        cut: Arc::clone(&call.request.connection.cut),
+        disconnect: Arc::clone(&call.request.connection.disconnect),
         app,
     };
     let resume = call.request.header(LAST_EVENT_ID).map(str::to_owned);
@@ -172,7 +172,7 @@ struct EventStream {
     applied: watch::Receiver<LogIndex>,
     /// The last event that the client saw, if it was not the last of its entry.
     seen: Option<Position>,
-    cut: Arc<Notify>,
+    disconnect: Arc<Notify>,
 }
 
 impl EventStream {
@@ -341,7 +341,7 @@ impl EventStream {
         match timeout(self.app.limits.stalled_write_time, self.messages.send(message)).await {
             Ok(sent) => sent.map_err(|_| Ended),
             Err(_) => {
-                self.cut.notify_one();
+                self.disconnect.notify_one();
                 Err(Ended)
             }
         }

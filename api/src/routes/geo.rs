@@ -41,7 +41,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// The body is the file.
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let (app, doubts) = (Arc::clone(&call.app), doubts(&call)?);
-    let _alone = alone(&app)?;
+    let _alone = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
     body.declared(&call.request.headers, &["application/octet-stream"])?;
@@ -58,12 +58,12 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 /// Downloads it from the URL of the host's configuration.
 async fn fetch(call: Call) -> Result<Response, ApiError> {
     let (app, doubts) = (Arc::clone(&call.app), doubts(&call)?);
-    let _alone = alone(&app)?;
+    let _alone = acquire_import_permit(&app)?;
     choose(call, GeoSource::Configured, doubts).await
 }
 
 /// While it is checked, a database is several times in memory: one at a time.
-fn alone(app: &App) -> Result<impl Drop, ApiError> {
+fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
     app.importing.try_acquire().map_err(|_| {
         let advice = "this host is importing another file; try again when that is done";
         ApiError::new(Code::Busy, advice).retry_soon()

@@ -67,7 +67,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     let takes_doubtful = doubtful.unwrap_or(confirm);
     let options = Options { list, set, is_plain: plain, takes_doubtful, now: app.ports.reads.now() };
     let (file, hash) = read(&app, &mut call.request, options).await?;
-    let Compared { mut answer, blocks_caller } = compare(&app, &file, remote).await?;
+    let ImportPlan { mut answer, blocks_caller } = compare(&app, &file, remote).await?;
     if dry_run {
         answer.dry_run = true;
         return respond::json(StatusCode::OK, &answer);
@@ -137,15 +137,15 @@ enum Effect {
 }
 
 /// What an import would do.
-struct Compared {
+struct ImportPlan {
     answer: Imported,
     /// Whether it would block the address from which the request comes.
     blocks_caller: bool,
 }
 
 /// Counts what an import would do with every entry.
-async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<Compared, ApiError> {
-    let (list, mut compared) = (file.list, Compared { answer: file.answer.clone(), blocks_caller: false });
+async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
+    let (list, mut compared) = (file.list, ImportPlan { answer: file.answer.clone(), blocks_caller: false });
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
         count(&mut compared, batch, (&*app.ports.reads.views(), list), (remote, now));
@@ -166,7 +166,7 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<Compared, Api
 }
 
 fn count(
-    Compared { answer, blocks_caller }: &mut Compared,
+    ImportPlan { answer, blocks_caller }: &mut ImportPlan,
     batch: &[(usize, FileEntry)],
     (views, list): (&ReadModels, AddressList),
     (remote, now): (IpAddr, Timestamp),

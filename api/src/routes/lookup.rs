@@ -62,7 +62,7 @@ impl Call {
         if is_past && self.request.method.is_safe() && self.rights()?.reaches_all() {
             return Ok(());
         }
-        let route = self.asked.route.as_bytes();
+        let route = self.audit_request.route.as_bytes();
         if route.starts_with(b"/users/") {
             self.path_user()?;
         } else if route.starts_with(b"/roles/") {
@@ -74,8 +74,8 @@ impl Call {
     }
 
     /// Asks the leader's rules on this host, before work that a refusal would waste.
-    pub(super) fn foresee(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
+    pub(super) fn precheck(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
         let (now, views) = (self.app.ports.reads.now(), self.app.ports.reads.views());
-        Ok(views.accounts.decide(&views.sessions, &self.by()?, wanted.into(), now).map(drop)?)
+        Ok(views.accounts.decide(&views.sessions, &self.audit_caller()?, wanted.into(), now).map(drop)?)
     }
 }

@@ -69,7 +69,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 
 /// The leader makes the next authority.
 async fn rotate(call: Call) -> Result<Response, ApiError> {
-    let made = call.app.ports.submit.rotate_authority(call.by()?).await;
+    let made = call.app.ports.submit.rotate_authority(call.audit_caller()?).await;
     let made = made.map_err(|error| match error {
         SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
         SubmitError::NoLeader { .. } => {

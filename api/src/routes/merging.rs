@@ -24,12 +24,12 @@ pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, Ap
         call.app.ports.reads.confirm().await;
         let attempt = call.on_present_state(body.clone());
         match (route.handler)(attempt).await {
-            Err(error) if was_overtaken(&error) && round < api_types::MAX_CHANGE_ROUNDS => round += 1,
+            Err(error) if is_edit_conflict(&error) && round < api_types::MAX_CHANGE_ROUNDS => round += 1,
             answer => return answer,
         }
     }
 }
 
-fn was_overtaken(error: &ApiError) -> bool {
+fn is_edit_conflict(error: &ApiError) -> bool {
     [Code::ChangedMeanwhile.text(), "user_changed"].contains(&error.code())
 }

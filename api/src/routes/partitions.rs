@@ -11,7 +11,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
-use super::compute::phones::Seen;
+use super::compute::phones::FetchedHealth;
 use super::read_context::ReadContext;
 use super::route::Route;
 use crate::authorize::Permission;
@@ -83,7 +83,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let state = page::parse_word("state", state.as_deref(), &["active", "suspended", "removing"])?;
     let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::VpsRead);
     let seen =
-        Seen::of(&call.app, &context, |vps| has_health && rights.reaches(&vps.profile.partition)).await;
+        FetchedHealth::of(&call.app, &context, |vps| has_health && rights.reaches(&vps.profile.partition)).await;
     let cluster = context.cluster();
     context.json(&seen.view(&context, |shown| {
         let mut rows = partitions(shown, rights);
@@ -100,7 +100,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
             sort(&mut rows, order);
         }
-        let list = call.pages.cut((shown.views, shown.now), (rows, page), |row| row.name.clone());
+        let list = call.pages.page((shown.views, shown.now), (rows, page), |row| row.name.clone());
         PartitionList {
             items: list.items,
             total: list.total,

@@ -14,7 +14,7 @@ use super::route::{Audit, Route};
 use super::settings::check_countries_exist;
 use super::{past, respond};
 use crate::dto::backtest::backtested;
-use crate::dto::settings::Wanted;
+use crate::dto::settings::RequestedSettings;
 use crate::error::ApiError;
 use crate::ports::{At, Backtested as Judged};
 
@@ -38,7 +38,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let now = call.app.ports.reads.now();
     let since = since.map(|since| past::parse_at("since", &since)).transpose()?;
     let since = since.unwrap_or(At::Time(now.before(USUAL)));
-    let wanted = Wanted::try_from(call.json::<PutFirewallSettings>().await?)?;
+    let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
     let (current, known_source) = {
         let views = reads.views();

@@ -35,7 +35,7 @@ pub(super) struct ReadContext {
     past: Option<Past>,
     behind: Option<Behind>,
     /// Made before the answer, so that the answer is never older than they say.
-    stamps: HeaderMap,
+    freshness_headers: HeaderMap,
 }
 
 impl ReadContext {
@@ -80,13 +80,13 @@ impl ReadContext {
 
     async fn of_past(app: &Arc<App>, at: At) -> Result<Self, ApiError> {
         let past = app.ports.reads.past(at).await.map_err(past::problem)?;
-        let stamps = HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
-        Ok(Self { app: Arc::clone(app), past: Some(past), behind: None, stamps })
+        let freshness_headers = HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
+        Ok(Self { app: Arc::clone(app), past: Some(past), behind: None, freshness_headers })
     }
 
     fn of_now(app: &Arc<App>) -> Self {
-        let (behind, stamps) = consistency::progress(app);
-        Self { app: Arc::clone(app), past: None, behind, stamps }
+        let (behind, freshness_headers) = consistency::progress(app);
+        Self { app: Arc::clone(app), past: None, behind, freshness_headers }
     }
 
     /// The time for which it is shown.
@@ -185,7 +185,7 @@ impl ReadContext {
 
     /// Adds how fresh the answer is.
     pub(super) fn stamp(&self, mut response: Response) -> Response {
-        response.headers_mut().extend(self.stamps.clone());
+        response.headers_mut().extend(self.freshness_headers.clone());
         response
     }
 }

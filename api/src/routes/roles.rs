@@ -94,7 +94,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Question {
+struct ExplainQuery {
     user: String,
     action: String,
     target: Option<String>,
@@ -103,7 +103,7 @@ struct Question {
 
 async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let Question { user, action, target, token } = call.query()?;
+    let ExplainQuery { user, action, target, token } = call.query()?;
     let (user, rights, now) = (call.find_user(&user)?, call.rights()?, context.now());
     if rights.user != Some(user.id) {
         rights.require(Privilege::UserRead)?;

@@ -93,7 +93,7 @@ fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: 
         email.and_then(|email| app.ports.reads.views().accounts.user_by_email(email).map(User::person));
     if user.is_some() && error.status() == StatusCode::UNAUTHORIZED {
         let caller =
-            CallerIdentified { user, token_name: None, request: Some(Box::new((*call.asked).clone())) };
+            CallerIdentified { user, token_name: None, request: Some(Box::new((*call.audit_request).clone())) };
         let (status, code) = (error.status().as_u16(), Text::new(error.code().as_bytes()));
         app.audit_queue().push(
             RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },

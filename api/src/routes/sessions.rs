@@ -86,7 +86,7 @@ pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd
     if !sessions.is_empty() {
         let ended = SessionsEnded { sessions: sessions.to_vec(), cause, by: call.actor()? };
         // Noted first: a session that is gone without a note is reported as expired.
-        call.app.sign_ins().push(call.by()?, CommandBody::EndSessions(ended));
+        call.app.sign_ins().push(call.audit_caller()?, CommandBody::EndSessions(ended));
         call.app.auth.close(|id| sessions.contains(&id));
     }
     Ok(())
@@ -107,5 +107,5 @@ fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
 }
 
 fn own(call: &Call) -> Result<Option<CredentialId>, ApiError> {
-    Ok(call.by()?.credential.map(|credential| credential.id))
+    Ok(call.audit_caller()?.credential.map(|credential| credential.id))
 }

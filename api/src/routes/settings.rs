@@ -19,7 +19,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use super::{harm, respond, sealed_urls};
 use crate::app::App;
-use crate::dto::settings::{Wanted, check_version, firewall_settings, parse_preset, patched};
+use crate::dto::settings::{RequestedSettings, check_version, firewall_settings, parse_preset, patched};
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
 
@@ -52,7 +52,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let expected = expected_version(&call.request.headers)?;
     let put: PutFirewallSettings = call.json().await?;
     check_version(&put, expected)?;
-    let wanted = Wanted::try_from(put)?;
+    let wanted = RequestedSettings::try_from(put)?;
     let (app, write) = (Arc::clone(&call.app), call.write()?);
     submit(&app, &write, expected, |current| changes(&app, (remote, confirm), wanted, current)).await
 }
@@ -72,7 +72,7 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     submit(&app, &write, expected, |current| {
         let put = patched(&firewall_settings(current, is_chosen, app.ports.reads.now()), patch)?;
         check_version(&put, expected)?;
-        changes(&app, (remote, confirm), Wanted::try_from(put)?, current)
+        changes(&app, (remote, confirm), RequestedSettings::try_from(put)?, current)
     })
     .await
 }
@@ -80,7 +80,7 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
 fn changes(
     app: &App,
     (remote, confirm): (IpAddr, bool),
-    wanted: Wanted,
+    wanted: RequestedSettings,
     current: &Settings,
 ) -> Result<Vec<SettingChange>, ApiError> {
     let mut changes = wanted.changes(current);

@@ -71,7 +71,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     };
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(fits).collect();
-        let list = call.pages.cut((views, now), (found, page), |user| user.id);
+        let list = call.pages.page((views, now), (found, page), |user| user.id);
         list.map(|user| dto::user::user(user, rights, &views.accounts, now))
     }))
 }
@@ -91,9 +91,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let user = UserId::new(write.id.get());
     let mut created = UserCreated { user, profile, password: None, link: None };
     // A sealed password leaves a key on every voter. A repeated request finds its user.
-    if call.foresee(created.clone()).is_err() {
+    if call.precheck(created.clone()).is_err() {
         call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
-        call.find_user(&user.to_string()).map(drop).or_else(|_| call.foresee(created.clone()))?;
+        call.find_user(&user.to_string()).map(drop).or_else(|_| call.precheck(created.clone()))?;
     }
     let mut secret = None;
     match form.password {

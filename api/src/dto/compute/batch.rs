@@ -54,7 +54,7 @@ impl ComputeView<'_> {
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
         let (failed, cancelled) = (count(BatchRowState::Failed), count(BatchRowState::Cancelled));
-        let rows = pages.cut((self.views, self.now), (all.clone(), page), |(_, subject)| subject.id);
+        let rows = pages.page((self.views, self.now), (all.clone(), page), |(_, subject)| subject.id);
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),

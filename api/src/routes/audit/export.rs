@@ -57,7 +57,7 @@ struct Records {
 /// The client left or lost its rights, the host stops, or the log cannot be read.
 #[derive(Debug, Error)]
 #[error("the export is not complete")]
-struct Broken;
+struct ExportAborted;
 
 pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let (context, mut query) = search::take(&mut call).await?;
@@ -126,7 +126,7 @@ fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, 
 struct Export {
     app: Arc<App>,
     verified_credential: VerifiedCredential,
-    out: mpsc::Sender<Result<Vec<u8>, Broken>>,
+    out: mpsc::Sender<Result<Vec<u8>, ExportAborted>>,
 }
 
 impl Export {
@@ -140,7 +140,7 @@ impl Export {
         let mut stop = self.app.stop.clone();
         let ended = tokio::select! {
             ended = written => ended,
-            () = stopped(&mut stop) => Err(Broken),
+            () = stopped(&mut stop) => Err(ExportAborted),
             () = self.out.closed() => Ok(()),
         };
         if let Err(broken) = ended {
@@ -148,17 +148,17 @@ impl Export {
         }
     }
 
-    async fn write_proof(&self, mut pieces: Pieces) -> Result<(), Broken> {
+    async fn write_proof(&self, mut pieces: Pieces) -> Result<(), ExportAborted> {
         while let Some(piece) = pieces.recv().await {
             if !self.rights()?.reaches_all() {
-                return Err(Broken);
+                return Err(ExportAborted);
             }
-            self.send(piece.map_err(|_| Broken)?).await?;
+            self.send(piece.map_err(|_| ExportAborted)?).await?;
         }
         Ok(())
     }
 
-    async fn write_records(&self, Records { mut query, format, pseudonyms }: Records) -> Result<(), Broken> {
+    async fn write_records(&self, Records { mut query, format, pseudonyms }: Records) -> Result<(), ExportAborted> {
         let mut applied = self.app.ports.reads.subscribe();
         self.send(audit::heading(format).into()).await?;
         while query.from <= query.upto {
@@ -168,7 +168,7 @@ impl Export {
             query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
             query.filter.audience = rights.audience();
             let found = self.app.ports.audit.records(Query { upto, ..query.clone() }).await;
-            let Found { records, next, sealed_upto, .. } = found.map_err(|_| Broken)?;
+            let Found { records, next, sealed_upto, .. } = found.map_err(|_| ExportAborted)?;
             self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into()).await?;
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
@@ -180,11 +180,11 @@ impl Export {
         Ok(())
     }
 
-    fn rights(&self) -> Result<Rights, Broken> {
-        self.verified_credential.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(Broken)
+    fn rights(&self) -> Result<Rights, ExportAborted> {
+        self.verified_credential.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(ExportAborted)
     }
 
-    async fn send(&self, piece: Vec<u8>) -> Result<(), Broken> {
-        if piece.is_empty() { Ok(()) } else { self.out.send(Ok(piece)).await.map_err(|_| Broken) }
+    async fn send(&self, piece: Vec<u8>) -> Result<(), ExportAborted> {
+        if piece.is_empty() { Ok(()) } else { self.out.send(Ok(piece)).await.map_err(|_| ExportAborted) }
     }
 }

@@ -16,7 +16,7 @@ use crate::routes::read_context::ReadContext;
 const NAMES: [&str; 6] = ["user", "q", "since", "until", "result", "automatic"];
 
 #[derive(Deserialize)]
-struct Shared {
+struct SearchParameters {
     user: Option<String>,
     q: Option<String>,
     since: Option<String>,
@@ -33,7 +33,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         .take_parameter("customer")
         .map(|name| format!("customer:{name}"))
         .or_else(|| call.take_parameter("of"));
-    let Shared { user, q, since, until, result, automatic } = call.query()?;
+    let SearchParameters { user, q, since, until, result, automatic } = call.query()?;
     let is_other = |pair: &&str| !NAMES.contains(&pair.split('=').next().unwrap_or_default());
     call.request.query = call.request.query.split('&').filter(is_other).collect::<Vec<_>>().join("&");
     let given =

@@ -18,7 +18,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::archives::{card_for, dropped};
-use super::entering::api_error;
+use super::server_access::api_error;
 use super::{is_name, named_or_local_host, require_all_partitions, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
@@ -115,19 +115,19 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
     let HoldingQuery { host } = call.query()?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let (now, views) = (call.app.ports.reads.now(), call.app.ports.reads.views());
-    let items = holdings.iter().map(|held| Found { compute: &views.compute, place: &place, held }.shown());
+    let items = holdings.iter().map(|held| AdoptionCandidate { compute: &views.compute, place: &place, held }.shown());
     respond::json(StatusCode::OK, &List::whole(items.collect(), views.applied(), now))
 }
 
 /// A server's data in a pool, beside what the log knows of it.
 #[derive(Clone, Copy)]
-struct Found<'a> {
+struct AdoptionCandidate<'a> {
     compute: &'a Compute,
     place: &'a PoolRef,
     held: &'a StoredServer,
 }
 
-impl<'a> Found<'a> {
+impl<'a> AdoptionCandidate<'a> {
     /// The manifest of the volume, or else the newest one.
     fn manifest(self) -> Option<&'a Manifest> {
         self.held.copies.iter().rev().find_map(|copy| copy.manifest.as_ref())
@@ -255,7 +255,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
     let (mut spec, is_new_server, left_behind, mut index) = {
         let views = app.ports.reads.views();
-        let found = Found { compute: &views.compute, place: &place, held };
+        let found = AdoptionCandidate { compute: &views.compute, place: &place, held };
         (found.spec(), found.has_volume() && !found.is_known(), found.has_old_volume(), views.applied())
     };
     (spec.name, spec.memory_bytes) = (name.unwrap_or(spec.name), memory_bytes.unwrap_or(spec.memory_bytes));
@@ -284,7 +284,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     let copies = {
         let compute = &app.ports.reads.views().compute;
         spec = compute.vps(held.vps).map_or(spec, |vps| vps.profile.clone());
-        Found { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
+        AdoptionCandidate { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
     };
     for chunk in copies.chunks(FoundRecoveryPoint::MAX) {
         let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));

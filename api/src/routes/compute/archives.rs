@@ -24,7 +24,7 @@ use warp::reply::Response;
 
 use self::head::Head;
 use self::passes::Choices;
-use super::entering::{ServerAccess, api_error};
+use super::server_access::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::options::parse_check;
 use super::vps::parse_nic_request;
@@ -66,7 +66,7 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     let name = format!("{}.tar.zst", manifest.name);
     let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
     let session = visit.enter(GuestAccess::Export(None), request).await?;
-    attachment(visit, session, call.request.connection.cut, &name).await
+    attachment(visit, session, call.request.connection.disconnect, &name).await
 }
 
 async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
@@ -94,7 +94,7 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
         None => SessionRequest::Archive(ArchiveSession::Export(pool, manifest)),
     };
     let session = visit.open(request).await?;
-    attachment(visit, session, call.request.connection.cut, &name).await
+    attachment(visit, session, call.request.connection.disconnect, &name).await
 }
 
 #[derive(Deserialize)]

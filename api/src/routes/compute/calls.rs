@@ -1,6 +1,6 @@
 //! Routes for calls, their messages and their quality.
 
-mod asking;
+mod fan_out;
 mod pcap;
 mod settings;
 
@@ -15,7 +15,7 @@ use projections::decide::Refused;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use self::asking::{Scope, ask};
+use self::fan_out::{Scope, ask};
 use super::files::named;
 use crate::error::ApiError;
 use crate::ports::CallQuestion;

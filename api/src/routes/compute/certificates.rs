@@ -155,7 +155,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let (directory, app) = (directory.trim().to_owned(), call.app.clone());
     let was_inside = |own: &AcmeSet| own.settings.directory == directory && own.settings.may_be_inside;
-    let may_be_inside = call.by()?.credential.is_some_and(|own| own.kind == CredentialKind::LocalToken)
+    let may_be_inside = call.audit_caller()?.credential.is_some_and(|own| own.kind == CredentialKind::LocalToken)
         || app.ports.reads.views().compute.acme().is_some_and(was_inside);
     let [directory_ca, dns_hook] = [directory_ca, dns_hook].map(|own| own.filter(|text| !text.is_empty()));
     let settings =

@@ -15,7 +15,7 @@ use crate::error::ApiError;
 use crate::write::IdempotentWrite;
 
 /// What a request does with one server.
-pub(super) enum Next {
+pub(super) enum ServerAction {
     Submit(Box<ComputeCommand>),
     /// This task does the work already.
     Follow(JobId),
@@ -24,25 +24,25 @@ pub(super) enum Next {
 }
 
 /// The tasks that a request has started so far, and the servers that got none.
-pub(super) struct EachServer {
+pub(super) struct TaskPerServer {
     app: Arc<App>,
     write: IdempotentWrite,
     jobs: Vec<JobId>,
     skipped: Vec<SkippedVps>,
 }
 
-impl EachServer {
+impl TaskPerServer {
     pub(super) async fn begin(app: Arc<App>, write: IdempotentWrite) -> Self {
         request_missing_bridge_reports(&app).await;
         Self { app, write, jobs: Vec::new(), skipped: Vec::new() }
     }
 
     /// Does the next thing for a server, and returns its refusal as an error.
-    pub(super) async fn start(&mut self, id: VpsId, name: &str, next: Next) -> Result<(), ApiError> {
+    pub(super) async fn start(&mut self, id: VpsId, name: &str, next: ServerAction) -> Result<(), ApiError> {
         match next {
-            Next::Follow(job) => self.jobs.push(job),
-            Next::LeftOut(reason) => self.skip(id, name, SkippedVps::SWITCHED_OFF, &reason),
-            Next::Submit(command) => {
+            ServerAction::Follow(job) => self.jobs.push(job),
+            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedVps::SWITCHED_OFF, &reason),
+            ServerAction::Submit(command) => {
                 let write = self.write.part_named(&id.get());
                 write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
                 let views = self.app.ports.reads.views();
@@ -57,7 +57,7 @@ impl EachServer {
         &mut self,
         id: VpsId,
         name: &str,
-        next: Result<Next, ApiError>,
+        next: Result<ServerAction, ApiError>,
     ) -> Result<(), ApiError> {
         let started = match next {
             Ok(next) => self.start(id, name, next).await,

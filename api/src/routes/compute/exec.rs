@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::Message;
 use warp::reply::Response;
 
-use super::entering::{ServerAccess, api_error};
+use super::server_access::{ServerAccess, api_error};
 use super::setup::check_variables;
 use super::websocket::{self, Socket};
 use crate::error::{ApiError, Code};

@@ -25,7 +25,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
-use super::entering::{ServerAccess, api_error};
+use super::server_access::{ServerAccess, api_error};
 use super::{find_point, find_point_of, find_vps};
 use crate::dto::compute::ComputeView;
 use crate::error::{ApiError, Code};
@@ -59,7 +59,7 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let request = SessionRequest::Output { vps: visit.vps(), follows: follow };
     let session = visit.enter(GuestAccess::Output, request).await?;
-    Ok(stream_output(visit, (None, session), Arc::clone(&call.request.connection.cut)))
+    Ok(stream_output(visit, (None, session), Arc::clone(&call.request.connection.disconnect)))
 }
 
 #[derive(Deserialize)]
@@ -109,7 +109,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         .record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) })
         .await?;
     let (file, cut) =
-        (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.cut);
+        (GuestPath { vps: visit.vps(), path, is_archive: archive }, call.request.connection.disconnect);
     if let Some(point) = &point
         && let Some(access) = visit.repository_of(point).await?
     {

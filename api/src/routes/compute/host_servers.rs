@@ -9,7 +9,7 @@ use log_format::ids::{HostId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Job, Vps};
 use warp::reply::Response;
 
-use super::each_server::{EachServer, Next};
+use super::each_server::{TaskPerServer, ServerAction};
 use super::idle::{command_for, fetch_calls, idle_deadline};
 use super::switch::takeover_target;
 use super::{find_host, quoted, request_missing_bridge_reports};
@@ -89,14 +89,14 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         let is_past_wait = |job: &Job| is_forced(job) || job.result_of(Step::Stop).is_some();
         let is_enough = |job: &&Job| !force || shown.is_active(host) || is_past_wait(job);
         if let Some(job) = shown.compute.takeover_of(vps).filter(is_enough) {
-            return Ok(Next::Follow(job.id));
+            return Ok(ServerAction::Follow(job.id));
         }
         if !vps.is_on {
-            return Ok(Next::LeftOut("it is switched off".to_owned()));
+            return Ok(ServerAction::LeftOut("it is switched off".to_owned()));
         }
         let to = to.map_or_else(|| takeover_target(shown.compute, vps, None), Ok)?;
         let (vps, reason) = (vps.id, reason.clone());
-        Ok(Next::Submit(Box::new(ComputeCommand::Takeover {
+        Ok(ServerAction::Submit(Box::new(ComputeCommand::Takeover {
             vps,
             to,
             point: None,
@@ -121,8 +121,8 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         let is_on_its_way = |job: &&Job| {
             job.vps() == Some(vps.id) && matches!(&job.work, JobKind::Move { to } if to.host == host)
         };
-        let command = || Next::Submit(Box::new(command_for(vps.id, IdleWork::Move(Some(host)), deadline)));
-        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| Next::Follow(job.id)))
+        let command = || ServerAction::Submit(Box::new(command_for(vps.id, IdleWork::Move(Some(host)), deadline)));
+        Ok(shown.compute.open_jobs().find(is_on_its_way).map_or_else(command, |job| ServerAction::Follow(job.id)))
     })
     .await
 }
@@ -151,10 +151,10 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
 async fn start_for_each(
     call: Call,
     is_chosen: impl Fn(&Vps) -> bool,
-    next: impl Fn(ComputeView<'_>, &Vps) -> Result<Next, ApiError>,
+    next: impl Fn(ComputeView<'_>, &Vps) -> Result<ServerAction, ApiError>,
 ) -> Result<Response, ApiError> {
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
-    let mut each = EachServer::begin(app.clone(), write).await;
+    let mut each = TaskPerServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, VpsId)> = {
         let views = app.ports.reads.views();
         let own =

@@ -44,13 +44,13 @@ pub(in crate::routes) const ROUTES: &[Route] =
     &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::PartitionEdit).waits()];
 
 /// The commands of one request.
-struct Steps {
+struct CommandSequence {
     app: Arc<App>,
     write: IdempotentWrite,
     partition: String,
 }
 
-impl Steps {
+impl CommandSequence {
     fn part(&self, name: &str) -> IdempotentWrite {
         self.write.part_named(name.as_bytes())
     }
@@ -72,7 +72,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     (form.display_name, form.contact, form.note) =
         (display_name.or(form.display_name).or(typed), contact.or(form.contact), note.or(form.note));
     let mut parts = customer_parts(&short, form)?;
-    let steps = Steps { app: call.app.clone(), write: call.write()?, partition: short };
+    let steps = CommandSequence { app: call.app.clone(), write: call.write()?, partition: short };
     let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
     let mut link_secret = None;
     if let Some(admin) = admin {
@@ -132,7 +132,7 @@ fn customer_parts(partition: &str, form: PatchPartition) -> Result<Vec<Part>, Ap
 
 /// The command that adds the first user, and the secret of his link.
 fn user_command(
-    steps: &Steps,
+    steps: &CommandSequence,
     PostFirstUser { email, first_name, last_name }: PostFirstUser,
 ) -> Result<(CommandBody, String), ApiError> {
     let profile = Profile {
@@ -149,7 +149,7 @@ fn user_command(
 }
 
 /// The user that the request has added. A repeated request has drawn a link that opens nothing.
-fn first_user(steps: &Steps, secret: &str) -> Option<FirstUser> {
+fn first_user(steps: &CommandSequence, secret: &str) -> Option<FirstUser> {
     let views = steps.app.ports.reads.views();
     let user = views.accounts.user(steps.user_id())?;
     let is_first = user.link.as_ref().is_some_and(|link| link.hash == credentials::link_hash(secret));
@@ -160,7 +160,7 @@ fn first_user(steps: &Steps, secret: &str) -> Option<FirstUser> {
 /// The command that adds the first server, and what it is set up with.
 async fn server_command(
     call: &mut Call,
-    steps: &Steps,
+    steps: &CommandSequence,
     form: PostFirstServer,
 ) -> Result<(ComputeCommand, GuestSetup), ApiError> {
     let PostFirstServer {
@@ -292,7 +292,7 @@ fn why_left_out(rights: &Rights, privilege: Privilege) -> String {
 }
 
 /// A mail that cannot be queued becomes a note, since the answer has the link too.
-async fn mail_first_user(steps: &Steps, added: &mut PartitionAdded) {
+async fn mail_first_user(steps: &CommandSequence, added: &mut PartitionAdded) {
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
             Ok(is_mailed) => admin.mailed = is_mailed,
@@ -309,7 +309,7 @@ fn add_note(added: &mut PartitionAdded, code: NoteCode, what: &str, why: &str) {
 }
 
 /// Returns whether there was a link, and a mail server to send it.
-async fn mail_link(steps: &Steps, admin: &FirstUser) -> Result<bool, ApiError> {
+async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, ApiError> {
     let user = {
         let views = steps.app.ports.reads.views();
         views

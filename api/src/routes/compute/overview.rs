@@ -6,7 +6,7 @@ use log_format::ids::HostId;
 use projections::decide::HostState;
 use warp::reply::Response;
 
-use super::phones::{Seen, answering_hosts};
+use super::phones::{FetchedHealth, answering_hosts};
 use super::readiness::fetch_memory;
 use crate::dto::compute::sees;
 use crate::dto::page::List;
@@ -23,7 +23,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let (seen, memory) = join(Seen::of_all(&call.app), fetch_memory(&call.app)).await;
+    let (seen, memory) = join(FetchedHealth::of_all(&call.app), fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.overview(&cluster, &memory, rights)))
 }
 
@@ -45,7 +45,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             (host, load.unwrap_or_default(), spaces)
         }
     };
-    let seen = Seen::of(&call.app, &context, |vps| sees(rights, vps));
+    let seen = FetchedHealth::of(&call.app, &context, |vps| sees(rights, vps));
     let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =

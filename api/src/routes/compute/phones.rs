@@ -56,12 +56,12 @@ pub(in crate::routes) async fn fetch_health(
 
 /// What the hosts of some servers have last seen of them. The past has none of it.
 #[derive(Default)]
-pub(in crate::routes) struct Seen {
+pub(in crate::routes) struct FetchedHealth {
     health: Vec<(HostId, Arc<HostHealth>)>,
     staleness: Duration,
 }
 
-impl Seen {
+impl FetchedHealth {
     /// Asks all hosts: any of them may watch a telephone system that is no server.
     pub(in crate::routes) async fn of_all(app: &App) -> Self {
         Self { health: fetch_health(app, |_| true).await, staleness: app.ports.reads.cluster().staleness }

@@ -17,7 +17,7 @@ const ADDRESSES_AT_ONCE: usize = 4;
 /// The most probes for one command.
 const MAX_PROBES: usize = 64;
 
-type Answers = Vec<(IpAddr, Option<Mac>)>;
+type ProbeResults = Vec<(IpAddr, Option<Mac>)>;
 
 /// Submits a command so that it takes no address of another machine. A host that cannot probe
 /// holds nothing up: its addresses count as free.
@@ -29,7 +29,7 @@ pub(super) async fn submit(
     if !has_probed_network(&app.ports.reads.views()) {
         return write.submit(&app.ports, body).await;
     }
-    let mut answers = Answers::new();
+    let mut answers = ProbeResults::new();
     for _ in 0..MAX_PROBES {
         let unprobed = match write.submit(&app.ports, with_answers(body.clone(), &answers)).await {
             Ok(index) => return Ok(index),
@@ -51,7 +51,7 @@ fn has_probed_network(views: &ReadModels) -> bool {
     views.compute.networks().any(|network| views.compute.needs_address_probe(network))
 }
 
-fn with_answers(body: CommandBody, answers: &Answers) -> CommandBody {
+fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
     if let CommandBody::Compute(command) = &body
         && let Some(claim) = AddressClaim::of(ComputeCommand::clone(command))
     {
@@ -65,7 +65,7 @@ fn with_answers(body: CommandBody, answers: &Answers) -> CommandBody {
 
 /// The address that the leader has named. If an earlier one of its network was in use, or went to
 /// another request meanwhile, also the next free ones.
-fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &Answers) -> Vec<IpAddr> {
+fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &ProbeResults) -> Vec<IpAddr> {
     let mut addresses = vec![unprobed.address];
     let Some(network) = views.compute.network(&unprobed.network) else { return addresses };
     let known = Vec::from_iter(answers.iter().map(|(address, _)| *address));

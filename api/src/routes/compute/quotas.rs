@@ -8,7 +8,7 @@ use projections::decide::{
 };
 use warp::reply::Response;
 
-use super::phones::Seen;
+use super::phones::FetchedHealth;
 use crate::dto::compute::{ComputeView, health_of_rows};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -30,7 +30,7 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let (rights, name, cluster) =
         (call.rights()?, short_name(call.path_value("partition")), context.cluster());
     let is_own = |vps: &Vps| vps.profile.partition == name && rights.reaches(&name);
-    let seen = Seen::of(&call.app, &context, is_own).await;
+    let seen = FetchedHealth::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
         (shown.views.accounts.has_partition(&name) && rights.reaches(&name)).then_some(())?;
         let is_provider =

@@ -11,9 +11,9 @@ use projections::decide::{
 use projections::readiness::MemoryInUse;
 use warp::reply::Response;
 
-use super::each_server::{EachServer, Next};
+use super::each_server::{TaskPerServer, ServerAction};
 use super::options::parse_copy_every;
-use super::phones::{Seen, answering_hosts};
+use super::phones::{FetchedHealth, answering_hosts};
 use super::{require_all_partitions, parse_choice};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, sees};
@@ -34,7 +34,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let (rights, cluster) = (call.rights()?, context.cluster());
-    let seen = Seen::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition));
+    let seen = FetchedHealth::of(&call.app, &context, |vps| rights.reaches(&vps.profile.partition));
     let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
 }
@@ -116,7 +116,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let PostBalance { deadline_seconds } = call.optional_json().await?;
     call.catch_up_with_log().await;
     let (write, app, rights) = (call.write()?, call.app.clone(), call.rights()?.clone());
-    let mut each = EachServer::begin(app.clone(), write).await;
+    let mut each = TaskPerServer::begin(app.clone(), write).await;
     let moves: Vec<(VpsId, String, HostId)> = {
         let views = app.ports.reads.views();
         let moves = views.compute.balance().into_iter().filter(|(vps, ..)| sees(&rights, vps));
@@ -125,7 +125,7 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     for (id, name, to) in moves {
         let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);
         let command = ComputeCommand::WhenIdle(id, IdleWork::Move(Some(to)), seconds);
-        each.start_or_skip(id, &name, Ok(Next::Submit(Box::new(command)))).await?;
+        each.start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command)))).await?;
     }
     respond::json(StatusCode::ACCEPTED, &each.finish())
 }

@@ -13,7 +13,7 @@ use projections::decide::{
 use warp::reply::Response;
 
 use super::backups::{first_pool, last_kept};
-use super::entering::api_error;
+use super::server_access::api_error;
 use super::{find_host, require_all_partitions, start_task};
 use crate::app::App;
 use crate::auth;

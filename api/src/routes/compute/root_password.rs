@@ -10,7 +10,7 @@ use log_format::event::{EngineKind, GuestAccess, Privilege};
 use tokio::time::timeout;
 use warp::reply::{Reply, Response};
 
-use super::entering::{ServerAccess, api_error};
+use super::server_access::{ServerAccess, api_error};
 use super::setup::check_root_password;
 use crate::error::{ApiError, Code};
 use crate::ports::GuestSession;

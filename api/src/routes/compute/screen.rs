@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message};
 use warp::reply::Response;
 
-use super::entering::{ServerAccess, api_error};
+use super::server_access::{ServerAccess, api_error};
 use super::websocket::{self, Socket};
 use crate::error::ApiError;
 use crate::ports::GuestSession;

@@ -13,7 +13,7 @@ use projections::read::{Page, SortOrder};
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
-use super::phones::Seen;
+use super::phones::FetchedHealth;
 use super::readiness::as_parameter;
 use super::vps::check_for;
 use super::{find_host, paginate};
@@ -86,7 +86,7 @@ struct Query {
 }
 
 /// The servers that a request asks for, in its order.
-struct Found<'a> {
+struct MatchingServers<'a> {
     shown: ComputeView<'a>,
     rows: Vec<ServerRow<'a>>,
     counts: ServerCounts,
@@ -96,7 +96,7 @@ struct Found<'a> {
 
 async fn list<T: Serialize>(
     mut call: Call,
-    answer: fn(Found<'_>, &Rights) -> T,
+    answer: fn(MatchingServers<'_>, &Rights) -> T,
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let Query { q, host, state, alert, only, pbx, sort, page, per } = call.query()?;
@@ -113,7 +113,7 @@ async fn list<T: Serialize>(
             && host.is_none_or(|host| vps.place.host == host)
             && alerted.as_ref().is_none_or(|ids| ids.contains(&vps.id))
     };
-    let seen = Seen::of(&call.app, &context, is_asked).await;
+    let seen = FetchedHealth::of(&call.app, &context, is_asked).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =
             shown.rows(shown.compute.servers().filter(|vps| is_asked(vps) && is_found(shown, &search, vps)));
@@ -126,7 +126,7 @@ async fn list<T: Serialize>(
         FILTERS.iter().filter(|(name, _)| only == Some(*name)).for_each(|(_, keeps)| rows.retain(keeps));
         rows.sort_by_key(|row| &row.vps.profile.name);
         sort(shown, &mut rows, order);
-        answer(Found { shown, rows, counts, page, pages: &call.pages }, rights)
+        answer(MatchingServers { shown, rows, counts, page, pages: &call.pages }, rights)
     }))
 }
 
@@ -160,7 +160,7 @@ fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTre
     }))
 }
 
-fn page_of_servers(Found { shown, rows, counts, page, pages }: Found<'_>, rights: &Rights) -> VpsList {
+fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> VpsList {
     let List { items, total, as_of, .. } =
         paginate((pages, shown), (rows, page), |row| row.vps.id).map(|ServerRow { vps, .. }| dto::Vps {
             check: check_for(rights, vps),
@@ -170,7 +170,7 @@ fn page_of_servers(Found { shown, rows, counts, page, pages }: Found<'_>, rights
     VpsList { items, total, as_of, now: shown.now.into(), counts }
 }
 
-fn all_names(Found { shown, rows, .. }: Found<'_>, _: &Rights) -> List<VpsName> {
+fn all_names(MatchingServers { shown, rows, .. }: MatchingServers<'_>, _: &Rights) -> List<VpsName> {
     let names = rows.iter().map(|row| VpsName::new(row.vps.id, &row.vps.profile.name));
     List::whole(names.collect(), shown.views.applied(), shown.now)
 }

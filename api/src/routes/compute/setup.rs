@@ -77,7 +77,7 @@ pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -
         // Too long a text is refused when it is sealed.
         return Ok(());
     } else if is_machine {
-        return super::user_data::flaw(&setup.user_data)
+        return super::user_data::validation_error(&setup.user_data)
             .map_or(Ok(()), |flaw| Err(ApiError::invalid_field("user_data", flaw)));
     } else {
         ("user_data", "is for virtual machines; a container takes variables")

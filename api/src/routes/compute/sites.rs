@@ -16,7 +16,7 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::entering::api_error;
+use super::server_access::api_error;
 use super::{LONGEST_NAME, is_name, named_or_local_host, require_all_partitions, requested_page};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
@@ -91,7 +91,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     let rows = (std::mem::take(&mut points.items), page);
-    let list = context.view(|views| call.pages.cut((views, now), rows, |point| point.id.clone()));
+    let list = context.view(|views| call.pages.page((views, now), rows, |point| point.id.clone()));
     (points.items, points.total, points.as_of) = (list.items, list.total, list.as_of);
     context.json(&points)
 }

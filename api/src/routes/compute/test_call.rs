@@ -10,7 +10,7 @@ use projections::decide::{
 };
 use warp::reply::Response;
 
-use super::entering::api_error;
+use super::server_access::api_error;
 use super::find_vps;
 use crate::app::App;
 use crate::dto::compute::{test_call, vps_test_calls};

@@ -12,7 +12,7 @@ const STARTS: [&str; 7] =
 const MAX_BRACKETS: usize = 4_096;
 
 /// Why cloud-init could not use this text, and what to do.
-pub(super) fn flaw(text: &str) -> Option<String> {
+pub(super) fn validation_error(text: &str) -> Option<String> {
     let start = text.trim_start().to_ascii_lowercase();
     if !STARTS.iter().any(|known| start.starts_with(known)) {
         return Some(
@@ -23,7 +23,7 @@ pub(super) fn flaw(text: &str) -> Option<String> {
     if MAX_BRACKETS < text.matches(['[', '{']).count() {
         return Some(format!("it has more than {MAX_BRACKETS} brackets; fetch a part with #include"));
     }
-    let (line, what) = false_space(text).or_else(|| syntax_error(text, is_list))?;
+    let (line, what) = unusual_whitespace(text).or_else(|| syntax_error(text, is_list))?;
     Some(format!("line {line} is no YAML that cloud-init reads: {what}"))
 }
 
@@ -40,7 +40,7 @@ fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
 
 /// The first tab or look-alike of a space before a line's value. The parser takes most of them for
 /// part of a key.
-fn false_space(text: &str) -> Option<(usize, String)> {
+fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
     let is_false =
         |one: &char| (one.is_whitespace() && *one != ' ') || matches!(one, '\u{200b}' | '\u{feff}');
     // The indentation of the line that has begun a block of text, in which anything may stand.
@@ -86,7 +86,7 @@ mod tests {
             ("a: 1\n---\nb: secret", 3, "more than one document"),
             ("password=secret", 2, "keys with values"),
         ] {
-            let said = flaw(&format!("#cloud-config\n{text}\n")).unwrap();
+            let said = validation_error(&format!("#cloud-config\n{text}\n")).unwrap();
             assert!(said.starts_with(&format!("line {line} ")) && said.contains(words), "{said}");
             assert!(!said.contains("secret"), "{said}");
         }
@@ -102,7 +102,7 @@ mod tests {
             "#!/bin/sh\n\techo {\n",
             "## template: jinja\n#cloud-config\n{% if a %}\n",
         ] {
-            assert_eq!(flaw(text), None, "{text}");
+            assert_eq!(validation_error(text), None, "{text}");
         }
     }
 }

@@ -12,7 +12,7 @@ use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYST
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::super::entering::ServerAccess;
+use super::super::server_access::ServerAccess;
 use super::super::files::{attachment, discard_rest};
 use super::super::{await_task, probes, start_task};
 use super::send_archive;
@@ -57,13 +57,13 @@ pub(super) struct Choices {
 }
 
 /// The commands that one request sends about a server.
-struct Steps<'a> {
+struct CommandSequence<'a> {
     app: &'a App,
     write: IdempotentWrite,
     vps: VpsId,
 }
 
-impl Steps<'_> {
+impl CommandSequence<'_> {
     async fn submit(&self, name: &str, command: ComputeCommand) -> Result<(), ApiError> {
         let write = self.write.part_named(name.as_bytes());
         write.submit(&self.app.ports, CommandBody::compute(command)).await.map(drop)
@@ -136,7 +136,7 @@ pub(super) async fn settle(
 ) -> VpsTaskStarted {
     let (started, mut moved) = (await_task(app, started, TASK_WAIT).await, shown(arrival));
     let Some(vps) = started.vps.as_deref().and_then(VpsId::parse) else { return started };
-    let steps = Steps { app, write, vps };
+    let steps = CommandSequence { app, write, vps };
     if let Some(wanted) = card {
         steps.give_card(wanted, arrival, &mut moved.notes).await;
     }
@@ -176,7 +176,7 @@ pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
     check_server(&visit.app, visit.vps())?;
     let access = GuestAccess::Download { path: "/".to_owned(), point: None };
     let session = visit.enter(access, SessionRequest::Archive(ArchiveSession::List(visit.vps()))).await?;
-    attachment(visit, session, call.request.connection.cut, "files").await
+    attachment(visit, session, call.request.connection.disconnect, "files").await
 }
 
 #[derive(Deserialize)]
@@ -191,7 +191,7 @@ pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let (vps, label) = (visit.vps(), check_server(&visit.app, visit.vps())?);
     if let Some(label) = &label {
-        Steps { app: &visit.app, write: call.write()?, vps }.snapshot(label).await?;
+        CommandSequence { app: &visit.app, write: call.write()?, vps }.snapshot(label).await?;
     }
     visit.record(GuestAccess::Upload { path: "/".to_owned() }).await?;
     let mut parts = call.request.body.take_parts();

@@ -17,7 +17,7 @@ use crate::app::App;
 use crate::dto::compute::{ComputeView, takeover_change};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::compute::each_server::{EachServer, Next};
+use crate::routes::compute::each_server::{TaskPerServer, ServerAction};
 use crate::routes::compute::{find_by_prefix, find_host};
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -33,7 +33,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const ALLOWED_SECONDS: u64 = 30 * 86_400;
 
 /// The servers that a request names, each with its name.
-struct Chosen {
+struct SelectedServers {
     servers: Vec<(String, VpsId)>,
     /// Whether one server was named, so that its refusal is the request's.
     is_single: bool,
@@ -41,7 +41,7 @@ struct Chosen {
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant.
 /// `lack` says what is wrong with another name.
-fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> Result<Chosen, ApiError> {
+fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> Result<SelectedServers, ApiError> {
     if form.all != form.vps.is_empty() {
         return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
     }
@@ -55,11 +55,11 @@ fn choose(form: &PostSiteServers, known: Vec<(String, VpsId)>, reason: &str) -> 
     let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
     servers.sort();
     servers.dedup();
-    Ok(Chosen { servers, is_single: form.vps.len() == 1 })
+    Ok(SelectedServers { servers, is_single: form.vps.len() == 1 })
 }
 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
-fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<Chosen, ApiError> {
+fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<SelectedServers, ApiError> {
     let (site, views) = (call.path_value("site"), call.app.ports.reads.views());
     if find_site(&views, call.rights()?, site)?.site.policy().is_none() {
         let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
@@ -76,10 +76,10 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<C
 
 async fn start_for_each(
     (app, write): (Arc<App>, IdempotentWrite),
-    chosen: &Chosen,
-    next: impl Fn(&Compute, VpsId) -> Result<Next, ApiError>,
+    chosen: &SelectedServers,
+    next: impl Fn(&Compute, VpsId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
-    let mut each = EachServer::begin(Arc::clone(&app), write).await;
+    let mut each = TaskPerServer::begin(Arc::clone(&app), write).await;
     for (name, id) in &chosen.servers {
         let next = next(&app.ports.reads.views().compute, *id);
         if chosen.is_single {
@@ -92,9 +92,9 @@ async fn start_for_each(
 }
 
 /// Follows the server's open task that `does_it` selects, or else submits the command.
-fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> Next {
+fn follow_or(compute: &Compute, id: VpsId, does_it: fn(&Job) -> bool, command: RemoteCommand) -> ServerAction {
     let open = compute.open_jobs().find(|job| job.vps() == Some(id) && does_it(job));
-    open.map_or_else(|| Next::Submit(Box::new(ComputeCommand::Remote(command))), |job| Next::Follow(job.id))
+    open.map_or_else(|| ServerAction::Submit(Box::new(ComputeCommand::Remote(command))), |job| ServerAction::Follow(job.id))
 }
 
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
@@ -110,7 +110,7 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let started = start_for_each(sender, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
-        Ok(Next::Submit(Box::new(ComputeCommand::RestoreTest(newest.id))))
+        Ok(ServerAction::Submit(Box::new(ComputeCommand::RestoreTest(newest.id))))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }
@@ -133,7 +133,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let (app, write, site) = (call.app.clone(), call.write()?, call.path_value("site").to_owned());
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
         if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.vps(id).is_none()) {
-            return Ok(Next::LeftOut(format!(
+            return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
                 state.name()
             )));
@@ -151,7 +151,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
-fn changes(compute: &Compute, chosen: &Chosen) -> Vec<TakeoverChange> {
+fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     let change = |id: VpsId| {
         let restored = compute.jobs().filter(|job| job.vps() == Some(id)).filter_map(|job| {
             if let JobKind::Restore { point, .. } = job.work { Some((job.started_at, point)) } else { None }
