@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 pub use self::changes::{Change, ChangedItem, Changes, ListChanges, changes};
 use crate::dto::attack::attack;
 use crate::dto::backtest;
-use crate::dto::block::{Facts, Surroundings, actor_name, address_text, block};
+use crate::dto::block::{BlockData, BlockContext, actor_name, address_text, block};
 use crate::dto::endpoint::endpoint;
-use crate::dto::explanation::{Naming, explanation, note};
+use crate::dto::explanation::{FeedListings, explanation, note};
 use crate::dto::host::excluded;
 use crate::dto::membership::join_token;
 use crate::dto::settings::firewall_settings;
@@ -54,10 +54,10 @@ pub const VIEWS: [&str; 18] = [
 pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
     let cluster = ClusterView::from_log(views);
     let threshold = views.settings.current().block_threshold;
-    let around = Surroundings { threshold, view: &cluster };
+    let around = BlockContext { threshold, view: &cluster };
     Some(match name {
         "summary" => serde_json::to_value(summary(views, &cluster, now)),
-        "blocks" => list(views.denylist.rows(now).map(|row| block(Facts::of_row(&row), around))),
+        "blocks" => list(views.denylist.rows(now).map(|row| block(BlockData::of_row(&row), around))),
         "allowed" => list(views.denylist.allowed(now).map(|(network, row)| allowed(network, row))),
         "attacks" => {
             let newest = views.attacks.clone().into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
@@ -81,11 +81,11 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
 /// Why an address was blocked at `now`, or why not, like `GET /ip/{address}?at=`.
 pub fn explain(views: &ReadModels, (address, port): (IpAddr, Option<u16>), now: Timestamp) -> Explanation {
     let cluster = ClusterView::from_log(views);
-    let around = Surroundings { threshold: views.settings.current().block_threshold, view: &cluster };
+    let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
     let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
-        Naming::Forgotten
+        FeedListings::Forgotten
     } else {
-        Naming::By(Vec::new())
+        FeedListings::By(Vec::new())
     };
     let explained = (&views.explain(address, port, now), None, feeds);
     explanation(explained, views, around)

@@ -7,7 +7,7 @@ use log_format::ids::HostId;
 use projections::decide::Endpoints;
 use projections::read::{AttackRow, AttackContext, SourceRow};
 
-use super::endpoint::Named;
+use super::endpoint::EndpointLabel;
 use super::shown;
 use crate::csv;
 use crate::ports::ClusterView;
@@ -41,8 +41,8 @@ pub(crate) fn attack(
         line,
         country,
     } = row;
-    let Named { name: victim_name, customer: victim_customer } = Named::new(endpoints.of(*victim));
-    let Named { name: source_name, customer: source_customer } = Named::new(endpoints.of(*source));
+    let EndpointLabel { name: victim_name, customer: victim_customer } = EndpointLabel::new(endpoints.of(*victim));
+    let EndpointLabel { name: source_name, customer: source_customer } = EndpointLabel::new(endpoints.of(*source));
     let versions = then.versions(*host, id.index);
     Attack {
         id: format!("{}-{}", id.index, id.ordinal),

@@ -20,21 +20,21 @@ use crate::ports::ClusterView;
 
 /// The data of a [`Block`], from an event or from a row of the denylist.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Facts<'a> {
+pub(crate) struct BlockData<'a> {
     network: IpNet,
     block: BlockId,
     since: Timestamp,
     until: Option<Timestamp>,
     sanction: Sanction,
     scope: Scope,
-    why: Why<'a>,
+    origin: BlockOrigin<'a>,
     block_count: u32,
     index: LogIndex,
 }
 
 /// Why an address is blocked.
 #[derive(Debug, Clone, Copy)]
-enum Why<'a> {
+enum BlockOrigin<'a> {
     Attack {
         rule: Rule,
         attack: AttackKind,
@@ -52,7 +52,7 @@ enum Why<'a> {
 
 /// What a [`Block`] needs beside its own data: the threshold in force, and what each host enforces.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct BlockContext<'a> {
     pub(crate) threshold: u32,
     pub(crate) view: &'a ClusterView,
 }
@@ -64,12 +64,12 @@ pub(crate) struct Entry<'a> {
     pub(crate) envelope: &'a Envelope,
 }
 
-impl<'a> Facts<'a> {
+impl<'a> BlockData<'a> {
     /// Facts of a row of the denylist.
     pub(crate) fn of_row(row: &DenylistRow<'a>) -> Self {
         let DenylistRow { block, address: _, scope, sanction, since, until, block_count, reason, by, log_index } =
             *row;
-        let why = match reason {
+        let origin = match reason {
             Reason::Attack(AttackReason {
                 rule,
                 attack,
@@ -78,7 +78,7 @@ impl<'a> Facts<'a> {
                 victim,
                 user_agent,
                 known_user_agent,
-            }) => Why::Attack {
+            }) => BlockOrigin::Attack {
                 rule: *rule,
                 attack: *attack,
                 evidence: *evidence,
@@ -87,9 +87,9 @@ impl<'a> Facts<'a> {
                 user_agent: Some(user_agent),
                 known_user_agent: *known_user_agent,
             },
-            Reason::Manual { note } => Why::Manual { by, note },
+            Reason::Manual { note } => BlockOrigin::Manual { by, note },
         };
-        Self { network: row.network(), block, since, until, sanction, scope, why, block_count, index: log_index }
+        Self { network: row.network(), block, since, until, sanction, scope, origin, block_count, index: log_index }
     }
 
     /// Facts of a block that begins with this event.
@@ -103,7 +103,7 @@ impl<'a> Facts<'a> {
             until: Some(*until),
             sanction: *sanction,
             scope: *scope,
-            why: Why::of(reason, attacker_user_agent(entry.envelope, &network)),
+            origin: BlockOrigin::of(reason, attacker_user_agent(entry.envelope, &network)),
             block_count: *block_count,
             index: entry.index,
         }
@@ -112,11 +112,11 @@ impl<'a> Facts<'a> {
     /// Facts of a denylist entry that begins with this event.
     pub(crate) fn of_denied(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
         let AddressDenied { network, reason, until } = event;
-        let (why, block_count) = match reason {
+        let (origin, block_count) = match reason {
             DenyReason::Threshold { blocks, last } => {
-                (Why::of(last, attacker_user_agent(entry.envelope, network)), *blocks)
+                (BlockOrigin::of(last, attacker_user_agent(entry.envelope, network)), *blocks)
             }
-            DenyReason::Manual { by, note } => (Why::Manual { by, note }, 0),
+            DenyReason::Manual { by, note } => (BlockOrigin::Manual { by, note }, 0),
         };
         let is_address = network.prefix_len() == network.max_prefix_len();
         Self {
@@ -126,14 +126,14 @@ impl<'a> Facts<'a> {
             until: *until,
             sanction: Sanction::Permanent,
             scope: if is_address { Scope::Address } else { Scope::Prefix(network.prefix_len()) },
-            why,
+            origin,
             block_count,
             index: entry.index,
         }
     }
 }
 
-impl<'a> Why<'a> {
+impl<'a> BlockOrigin<'a> {
     fn of(reason: &'a BlockReason, user_agent: Option<&'a Text>) -> Self {
         match reason {
             BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
@@ -154,8 +154,8 @@ impl<'a> Why<'a> {
 }
 
 /// The block as JSON.
-pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
-    let Facts { network, block, since, until, sanction, scope, why, block_count, index } = facts;
+pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
+    let BlockData { network, block, since, until, sanction, scope, origin, block_count, index } = facts;
     let mut shown = Block {
         address: address_text(network),
         block_id: block.to_string(),
@@ -170,7 +170,7 @@ pub(crate) fn block(facts: Facts<'_>, around: Surroundings<'_>) -> Block {
         enforced_on: enforced_on(around.view, index),
         ..Block::default()
     };
-    explain(&mut shown, why);
+    explain(&mut shown, origin);
     shown.system = shown.victim.clone().filter(|_| scope.is_at_system());
     shown
 }
@@ -181,9 +181,9 @@ pub(crate) fn locate(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Optio
     block.country = Some(first.and_then(country_of).map(|country| country.to_string()));
 }
 
-fn explain(block: &mut Block, why: Why<'_>) {
-    match why {
-        Why::Attack { rule, attack, evidence, count, victim, user_agent, known_user_agent } => {
+fn explain(block: &mut Block, origin: BlockOrigin<'_>) {
+    match origin {
+        BlockOrigin::Attack { rule, attack, evidence, count, victim, user_agent, known_user_agent } => {
             block.attack = Some(attack.name().into());
             block.rule = Some(rule.name().into());
             block.evidence = Some(evidence.name().into());
@@ -192,7 +192,7 @@ fn explain(block: &mut Block, why: Why<'_>) {
             block.user_agent = Some(user_agent.map(shown).unwrap_or_default());
             block.known_user_agent = known_user_agent;
         }
-        Why::Manual { by, note } => {
+        BlockOrigin::Manual { by, note } => {
             block.by = Some(actor_name(by));
             block.note = Some(note.as_note());
         }

@@ -25,12 +25,12 @@ pub(crate) fn endpoint((network, endpoint): (IpNet, &decide::Endpoint)) -> Endpo
 
 /// The name and the customer of a telephone system; `None`: it has none.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Named {
+pub(crate) struct EndpointLabel {
     pub(crate) name: Option<String>,
     pub(crate) customer: Option<String>,
 }
 
-impl Named {
+impl EndpointLabel {
     pub(crate) fn new(endpoint: Option<&decide::Endpoint>) -> Self {
         let text = |text| Some(shown(text)).filter(|text| !text.is_empty());
         endpoint.map_or_else(Self::default, |endpoint| Self {

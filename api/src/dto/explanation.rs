@@ -12,15 +12,15 @@ use projections::decide::precedence::{Passed, Step};
 use projections::read::{self, AllowedRow, MAX_SHOWN, NoteRow, PanicOpened, ReadModels};
 
 use super::attack::{attack, host_name};
-use super::block::{Facts, Surroundings, actor_name, address_text, block};
-use super::endpoint::{Named, own_server};
+use super::block::{BlockData, BlockContext, actor_name, address_text, block};
+use super::endpoint::{EndpointLabel, own_server};
 use super::shown;
 use super::known_sources::known_sources;
 use crate::ports::{ClusterView, ExemptNetwork, NamedBy};
 
 /// Which feeds list an address.
 #[derive(Debug)]
-pub(crate) enum Naming {
+pub(crate) enum FeedListings {
     /// These.
     By(Vec<NamedBy>),
     /// Unknown: the cluster followed feeds at that time, but the log does not have their files.
@@ -47,9 +47,9 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
 /// The explanation of these read models as JSON. `spared` and `named` are what this host knows
 /// about the address.
 pub(crate) fn explanation(
-    (explanation, spared, named): (&read::Explanation<'_>, Option<ExemptNetwork>, Naming),
+    (explanation, spared, named): (&read::Explanation<'_>, Option<ExemptNetwork>, FeedListings),
     views: &ReadModels,
-    around: Surroundings<'_>,
+    around: BlockContext<'_>,
 ) -> Explanation {
     let name = |host: &HostId| host_name(*host, around.view);
     let passed = |(step, why): &(Step, Passed)| passed_step(*step, why);
@@ -76,15 +76,15 @@ pub(crate) fn explanation(
             note: note.as_note(),
         }),
         country: explanation.here.country.map(|country| country.to_string()),
-        blocks: explanation.blocks.iter().map(|row| block(Facts::of_row(row), around)).collect(),
+        blocks: explanation.blocks.iter().map(|row| block(BlockData::of_row(row), around)).collect(),
         allowed: explanation.allowed.map(|(network, row)| allowance(network, row)),
         never_dropped_here: spared.map(|ExemptNetwork { network, by }| SparedNetwork {
             network: address_text(network),
             reason: by.to_string(),
         }),
         feeds: match named {
-            Naming::By(named) => Some(named.into_iter().map(naming).collect()),
-            Naming::Forgotten => None,
+            FeedListings::By(named) => Some(named.into_iter().map(feed_listings).collect()),
+            FeedListings::Forgotten => None,
         },
         attacks: attacks.collect(),
         attacks_total: explanation.attacks_total,
@@ -93,7 +93,7 @@ pub(crate) fn explanation(
         notes: explanation.notes.iter().map(|row| note(row, around.view)).collect(),
         notes_total: explanation.notes_total,
         server: explanation.server.map(|vps| own_server(explanation.address, vps)),
-        system_name: Named::new(explanation.system).name,
+        system_name: EndpointLabel::new(explanation.system).name,
         standing: known_source_rows.map(|row| known_sources(row, &views.endpoints)).collect(),
         standing_total: explanation.known_sources.len(),
         partitions: Vec::new(),
@@ -138,14 +138,14 @@ pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
 }
 
 /// The explanation for the whole cluster, then what is special about this host.
-fn sentence(explanation: &read::Explanation<'_>, spared: Option<&ExemptNetwork>, named: &Naming) -> String {
+fn sentence(explanation: &read::Explanation<'_>, spared: Option<&ExemptNetwork>, named: &FeedListings) -> String {
     let holds = explanation.sentence();
     match (spared, named) {
         (Some(ExemptNetwork { by, .. }), _) => format!("{holds} This host never blocks it because {by}."),
-        (None, Naming::Forgotten) => {
+        (None, FeedListings::Forgotten) => {
             format!("{holds} The log does not have which feeds listed it at that time.")
         }
-        (None, Naming::By(_)) => holds,
+        (None, FeedListings::By(_)) => holds,
     }
 }
 
@@ -161,7 +161,7 @@ fn decision(verdict: Verdict) -> (Decision, Option<Time>) {
     }
 }
 
-fn naming(NamedBy { feed, network, mode }: NamedBy) -> ListingFeed {
+fn feed_listings(NamedBy { feed, network, mode }: NamedBy) -> ListingFeed {
     ListingFeed { feed: shown(&feed), network: address_text(network), mode: mode.name().into() }
 }
 

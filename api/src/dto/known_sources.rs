@@ -5,14 +5,14 @@ use projections::decide::{Endpoints, KnownSourceState, KnownSourceRemoval};
 use projections::read::KnownSourceRow;
 
 use super::block::actor_name;
-use super::endpoint::Named;
+use super::endpoint::EndpointLabel;
 
 pub(crate) fn known_sources(row: &KnownSourceRow<'_>, endpoints: &Endpoints) -> Standing {
     let common = Standing { source: row.source().to_string(), why: row.why(), ..Standing::default() };
     match row {
         KnownSourceRow::Pair(pair) => {
             let KnownSourceState { system, accounts, shared_port, is_trunk, is_partner, seen_at, .. } = *pair;
-            let Named { name, customer } = Named::new(endpoints.of(system));
+            let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(system));
             Standing {
                 system: Some(system.to_string()),
                 system_name: name,

@@ -17,7 +17,7 @@ use projections::read::AttackContext;
 use serde::Serialize;
 
 use super::attack::attack;
-use super::block::{Entry, Facts, Surroundings, actor_name, address_text, block, locate};
+use super::block::{Entry, BlockData, BlockContext, actor_name, address_text, block, locate};
 
 /// One message.
 #[derive(Debug, Serialize)]
@@ -47,7 +47,7 @@ impl Message {
 pub(crate) fn messages<'a>(
     index: LogIndex,
     envelope: &'a Envelope,
-    (around, endpoints): (Surroundings<'a>, &'a Endpoints),
+    (around, endpoints): (BlockContext<'a>, &'a Endpoints),
     then: &'a AttackContext,
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
     (0..).zip(&envelope.events).filter_map(move |(ordinal, recorded)| {
@@ -86,13 +86,13 @@ pub(crate) fn messages<'a>(
     })
 }
 
-fn listed(event: &DenylistEvent, entry: Entry<'_>, around: Surroundings<'_>) -> Message {
+fn listed(event: &DenylistEvent, entry: Entry<'_>, around: BlockContext<'_>) -> Message {
     match event {
         DenylistEvent::AddressBlocked(event) => {
-            Message::Block(block(Facts::of_blocked(event, entry), around))
+            Message::Block(block(BlockData::of_blocked(event, entry), around))
         }
         DenylistEvent::AddressReleased(event) => Message::Release(release(event, entry.index)),
-        DenylistEvent::AddressDenied(event) => Message::Denied(block(Facts::of_denied(event, entry), around)),
+        DenylistEvent::AddressDenied(event) => Message::Denied(block(BlockData::of_denied(event, entry), around)),
         DenylistEvent::AddressAllowed(event) => Message::Allowed(allow(event, entry.index)),
         DenylistEvent::AddressDelisted(event) => Message::Delisted(delist(event, entry.index)),
     }

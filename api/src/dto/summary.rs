@@ -6,13 +6,13 @@ use log_format::time::Timestamp;
 use projections::read::{self, AttackFilter, AttackOrder, DenylistCounts, KindCount, Page, ReadModels};
 
 use super::attack::attack;
-use super::block::{Facts, Surroundings, block};
+use super::block::{BlockData, BlockContext, block};
 use crate::ports::ClusterView;
 
 /// The figures of these read models at `now`.
 pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Summary {
     let settings = views.settings.current();
-    let around = Surroundings { threshold: settings.block_threshold, view: cluster };
+    let around = BlockContext { threshold: settings.block_threshold, view: cluster };
     let read::Summary { last_hour, last_day, kept, dropped: _, blocked, per_minute, kinds, latest } =
         views.summary(now, Summary::LATEST);
     let page = Page { skip: 0, take: Summary::LATEST };
@@ -33,7 +33,7 @@ pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp)
         },
         attacks_per_minute: per_minute.into(),
         by_type: by_type.collect(),
-        latest_blocks: latest.iter().map(|row| block(Facts::of_row(row), around)).collect(),
+        latest_blocks: latest.iter().map(|row| block(BlockData::of_row(row), around)).collect(),
         latest_attacks: latest_attacks
             .iter()
             .map(|row| attack(row, cluster, &views.endpoints, &views.attack_context))

@@ -19,7 +19,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::block::{Facts, Surroundings, block, locate};
+use crate::dto::block::{BlockData, BlockContext, block, locate};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
@@ -128,9 +128,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (cluster, now) = (context.cluster(), context.now());
     let as_of = asked.as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<BlockKey>| {
-        let around = Surroundings { threshold: views.settings.current().block_threshold, view: &cluster };
+        let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
         let rows = views.denylist.rows_of_keys(found).items;
-        rows.iter().map(|row| block(Facts::of_row(row), around)).collect::<Vec<Block>>()
+        rows.iter().map(|row| block(BlockData::of_row(row), around)).collect::<Vec<Block>>()
     };
     let newest = context.view(|views| {
         let query = wanted.query(as_of, page);

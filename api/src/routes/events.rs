@@ -30,7 +30,7 @@ use super::entry_filter;
 use super::route::Route;
 use crate::app::{App, stopped};
 use crate::authorize::VerifiedCredential;
-use crate::dto::block::Surroundings;
+use crate::dto::block::BlockContext;
 use crate::dto::compute::ComputeView;
 use crate::dto::host;
 use crate::dto::live::{self, Message};
@@ -236,7 +236,7 @@ impl EventStream {
                             views.attack_context.clone(),
                         )
                     };
-                    let around = Surroundings { threshold, view: &view };
+                    let around = BlockContext { threshold, view: &view };
                     for (index, envelope) in entries {
                         let whole = self.whole(&rights, index, &envelope);
                         self.send_entry((index, &envelope, whole), (around, &endpoints), &then).await?;
@@ -261,7 +261,7 @@ impl EventStream {
     async fn send_entry(
         &self,
         (index, envelope, whole): (LogIndex, &Envelope, Option<sse::Event>),
-        around: (Surroundings<'_>, &Endpoints),
+        around: (BlockContext<'_>, &Endpoints),
         then: &AttackContext,
     ) -> Result<(), Ended> {
         let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);

@@ -14,9 +14,9 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::block::Surroundings;
+use crate::dto::block::BlockContext;
 use crate::dto::compute::partition_address;
-use crate::dto::explanation::{Naming, explanation};
+use crate::dto::explanation::{FeedListings, explanation};
 use crate::error::ApiError;
 use crate::offline;
 
@@ -53,9 +53,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             partition_address(name, &ruling, here.country, own.offices().contains(&ruling.address))
         });
         let partitions = ruled.collect();
-        let around = Surroundings { threshold: settings.block_threshold, view: &cluster };
+        let around = BlockContext { threshold: settings.block_threshold, view: &cluster };
         let found = views.explain_with((address, port), here, now);
-        let explained = (&found, spared, Naming::By(named));
+        let explained = (&found, spared, FeedListings::By(named));
         Explanation { partitions, behind: context.behind(), ..explanation(explained, views, around) }
     });
     context.json(&explained)

@@ -12,7 +12,7 @@ use warp::reply::Response;
 use super::attack_query::AttackQuery;
 use super::call::Call;
 use super::route::Route;
-use crate::dto::endpoint::Named;
+use crate::dto::endpoint::EndpointLabel;
 use crate::dto::{page, shown};
 use crate::error::ApiError;
 
@@ -42,7 +42,7 @@ struct Query {
 async fn endpoints(call: Call) -> Result<Response, ApiError> {
     count(call, Dimension::Endpoint, |(shared, attacks), endpoints| {
         let endpoint = shared.endpoint()?;
-        let Named { name, customer } = Named::new(endpoints.of(endpoint));
+        let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(endpoint));
         Some(EndpointCount { endpoint: endpoint.to_string(), attacks, name, customer })
     })
     .await

@@ -11,7 +11,7 @@ impl ComputeView<'_> {
     /// The server of a point, or the first of its former selves. A cluster that has found backups in
     /// a repository does not know which server was restored from which, but a restore keeps the
     /// name, the customer and the MAC address.
-    fn first_self(self, point: &event::RecoveryPoint) -> VpsId {
+    fn original_server_id(self, point: &event::RecoveryPoint) -> VpsId {
         let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|card| card.mac);
         let is_same = |other: &&event::RecoveryPoint| {
             mac(other) == mac(point)
@@ -43,7 +43,7 @@ impl ComputeView<'_> {
             id: point.id.to_string(),
             vps: VpsName::new(point.vps, &self.compute.subject_of(point).name),
             vps_exists: self.compute.vps(point.vps).is_some(),
-            original_vps_id: self.compute.original_of(self.first_self(point)).to_string(),
+            original_vps_id: self.compute.original_of(self.original_server_id(point)).to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
             keeper: purpose,
