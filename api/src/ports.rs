@@ -38,9 +38,9 @@ use tokio::sync::watch;
 
 pub use self::audit::*;
 pub use self::cluster::{
-    ExemptBecause, ExemptNetwork, NamedBy, ProjectionView, RebuildEnd, RebuildView, StateHash, local_facts,
+    ExemptReason, ExemptNetwork, FeedListing, ProjectionView, RebuildEnd, RebuildView, StateHash, local_facts,
 };
-pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnDoubt, SubmitError, TestStep};
+pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnSuspiciousDatabase, SubmitError, TestStep};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{
     CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, TEST_ACCOUNT_PASSWORD, UPDATE_COMMAND,
@@ -53,8 +53,8 @@ pub use self::health::{
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
 pub use self::metrics::{DriftCounters, DropDelays, DropCounters, MonitoringCounters, RuleCounters, TableCounters};
-pub use self::past::{At, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
-pub use self::processes::{Guard, ProcessView};
+pub use self::past::{IndexOrTime, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
+pub use self::processes::{SandboxState, ProcessView};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
 pub use self::secrets::{SecretError, Secrets};
 pub use self::tasks::{RunsOn, TaskActivity, TaskView};
@@ -81,7 +81,7 @@ pub trait Submit: Send + Sync + 'static {
     fn prepare_geo_database(
         &self,
         source: GeoSource,
-        doubts: OnDoubt,
+        doubts: OnSuspiciousDatabase,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>>;
 
     /// Downloads the licence file with this key from the host's licence server.
@@ -106,13 +106,13 @@ pub trait Reads: Send + Sync + 'static {
 
     /// The read models at an earlier place in the log. The implementation limits the time; the work
     /// then goes on in the background, and a later call returns its result.
-    fn past(&self, at: At) -> BoxFuture<'_, Result<Past, PastError>>;
+    fn past(&self, at: IndexOrTime) -> BoxFuture<'_, Result<Past, PastError>>;
 
     /// Finds matching log entries; may return fewer than the limit.
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>>;
 
     /// Runs both back-tests on the log from there on, or from a later entry if there are too many.
-    fn backtest(&self, tests: [Backtest; 2], since: At) -> BoxFuture<'_, Result<Backtested, PastError>>;
+    fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>>;
 
     /// Whether an address recently registered at this host's telephone systems, or exchanged calls
     /// with them.
@@ -154,12 +154,12 @@ pub trait Reads: Send + Sync + 'static {
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork>;
 
     /// The order at this host's shell to block nothing (`palisade panic-open`).
-    fn opened(&self) -> Option<PanicOpened> {
+    fn panic_opened(&self) -> Option<PanicOpened> {
         None
     }
 
     /// The feeds that list an address, even if rules of the cluster override them.
-    fn named_by(&self, address: IpAddr) -> Vec<NamedBy>;
+    fn feeds_listing(&self, address: IpAddr) -> Vec<FeedListing>;
 
     /// The country of an address in this host's database.
     fn country_of(&self, address: IpAddr) -> Option<Country>;
@@ -200,7 +200,7 @@ pub struct Ports {
     /// Hashes of passwords and seeds of second factors.
     pub secrets: Arc<dyn Secrets>,
     /// Mails to look at, and tests of mail server and webhook.
-    pub post: Arc<dyn Delivery>,
+    pub delivery: Arc<dyn Delivery>,
     /// The figures about virtual servers that are not in the log.
     pub engines: Arc<dyn Engines>,
     /// Whether servers answer, and their phones.

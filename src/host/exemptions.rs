@@ -13,7 +13,7 @@ pub(crate) mod hostnames;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use api::ports::ExemptBecause;
+use api::ports::ExemptReason;
 use ipnet::IpNet;
 use projections::decide::SHORTEST_V4_PREFIX;
 
@@ -21,7 +21,7 @@ use projections::decide::SHORTEST_V4_PREFIX;
 const MAX_FOUND: usize = 32;
 
 /// Networks that this host never drops, each with the reason.
-pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptBecause>;
+pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptReason>;
 
 /// The networks of a configuration, and what this machine says of its gateways and resolvers now.
 pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
@@ -31,8 +31,8 @@ pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
         .chain(gateways6(routes6))
         .chain(resolvers(resolver))
         .take(MAX_FOUND)
-        .map(|address| (IpNet::from(projections::canonical(address)), ExemptBecause::System));
-    let named = named.iter().map(|network| (*network, ExemptBecause::Configuration));
+        .map(|address| (IpNet::from(projections::canonical(address)), ExemptReason::System));
+    let named = named.iter().map(|network| (*network, ExemptReason::Configuration));
     found.chain(named).collect()
 }
 
@@ -48,10 +48,10 @@ pub(crate) fn networks(exempt: &ExemptNetworks) -> BTreeSet<IpNet> {
 
 /// The smallest of these networks that holds an address. A session ends, so any other reason counts
 /// before it.
-pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptBecause)> {
+pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptReason)> {
     let holding = exempt.iter().filter(|(network, _)| network.contains(&address));
     let order =
-        |(network, by): &(&IpNet, &ExemptBecause)| (**by != ExemptBecause::SignIn, network.prefix_len());
+        |(network, by): &(&IpNet, &ExemptReason)| (**by != ExemptReason::SignIn, network.prefix_len());
     holding.max_by_key(order).map(|(network, by)| (*network, by))
 }
 
@@ -156,17 +156,17 @@ mod tests {
     fn what_is_named_is_always_there_and_the_smallest_network_says_why() {
         let network = |text: &str| text.parse::<IpNet>().unwrap();
         let mut exempt = exempt_networks(&BTreeSet::from([network("10.0.0.0/8")]));
-        exempt.insert(network("10.9.8.7/32"), ExemptBecause::Name("trunk.example.net".to_owned()));
+        exempt.insert(network("10.9.8.7/32"), ExemptReason::Name("trunk.example.net".to_owned()));
         let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
-        assert_eq!(why([10, 9, 8, 7]), Some(ExemptBecause::Name("trunk.example.net".to_owned())));
-        assert_eq!(why([10, 9, 8, 8]), Some(ExemptBecause::Configuration));
+        assert_eq!(why([10, 9, 8, 7]), Some(ExemptReason::Name("trunk.example.net".to_owned())));
+        assert_eq!(why([10, 9, 8, 8]), Some(ExemptReason::Configuration));
         assert_eq!(why([203, 0, 113, 1]), None);
         for signed_in in [[10, 9, 8, 9], [203, 0, 113, 1]] {
-            exempt.insert(IpNet::from(IpAddr::from(signed_in)), ExemptBecause::SignIn);
+            exempt.insert(IpNet::from(IpAddr::from(signed_in)), ExemptReason::SignIn);
         }
         let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
-        assert_eq!(why([10, 9, 8, 9]), Some(ExemptBecause::Configuration));
-        assert_eq!(why([203, 0, 113, 1]), Some(ExemptBecause::SignIn));
+        assert_eq!(why([10, 9, 8, 9]), Some(ExemptReason::Configuration));
+        assert_eq!(why([203, 0, 113, 1]), Some(ExemptReason::SignIn));
         assert!(networks(&exempt).contains(&network("10.0.0.0/8")));
     }
 }

@@ -16,13 +16,13 @@ use super::block::{BlockData, BlockContext, actor_name, address_text, block};
 use super::endpoint::{EndpointLabel, own_server};
 use super::shown;
 use super::known_sources::known_sources;
-use crate::ports::{ClusterView, ExemptNetwork, NamedBy};
+use crate::ports::{ClusterView, ExemptNetwork, FeedListing};
 
 /// Which feeds list an address.
 #[derive(Debug)]
 pub(crate) enum FeedListings {
     /// These.
-    By(Vec<NamedBy>),
+    By(Vec<FeedListing>),
     /// Unknown: the cluster followed feeds at that time, but the log does not have their files.
     Forgotten,
 }
@@ -161,7 +161,7 @@ fn decision(verdict: Verdict) -> (Decision, Option<Time>) {
     }
 }
 
-fn feed_listings(NamedBy { feed, network, mode }: NamedBy) -> ListingFeed {
+fn feed_listings(FeedListing { feed, network, mode }: FeedListing) -> ListingFeed {
     ListingFeed { feed: shown(&feed), network: address_text(network), mode: mode.name().into() }
 }
 

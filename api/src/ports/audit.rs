@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 use super::PastError;
 
 /// The pieces of a file. An error is the last one.
-pub type Pieces = mpsc::Receiver<Result<Vec<u8>, PastError>>;
+pub type ChunkStream = mpsc::Receiver<Result<Vec<u8>, PastError>>;
 
 /// Reads the audit log of this host.
 pub trait AuditLog: Send + Sync + 'static {
@@ -16,5 +16,5 @@ pub trait AuditLog: Send + Sync + 'static {
 
     /// Writes the file that `palisade audit verify` checks, as fast as its pieces are taken. Only
     /// the query's entries and times count: a proof has whole chapters.
-    fn proof(&self, query: Query) -> Result<Pieces, PastError>;
+    fn proof(&self, query: Query) -> Result<ChunkStream, PastError>;
 }

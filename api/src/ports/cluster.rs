@@ -10,7 +10,7 @@ use projections::read::{LocalFacts, ReadModels};
 
 /// A feed that lists an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NamedBy {
+pub struct FeedListing {
     /// The feed.
     pub feed: Text,
     /// Its entry: the address, or a network that contains it.
@@ -25,12 +25,12 @@ pub struct ExemptNetwork {
     /// The network.
     pub network: IpNet,
     /// Why.
-    pub by: ExemptBecause,
+    pub by: ExemptReason,
 }
 
 /// Why a host never blocks a network.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ExemptBecause {
+pub enum ExemptReason {
     /// Its configuration names it.
     Configuration,
     /// It is an address of a host name in its configuration.
@@ -41,7 +41,7 @@ pub enum ExemptBecause {
     SignIn,
 }
 
-impl fmt::Display for ExemptBecause {
+impl fmt::Display for ExemptReason {
     /// What follows "because".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -109,7 +109,7 @@ pub enum RebuildEnd {
 }
 
 /// What a host knows of an address from its own row in the log, and from the feeds that name it.
-pub fn local_facts(views: &ReadModels, this: HostId, named: &[NamedBy]) -> LocalFacts {
+pub fn local_facts(views: &ReadModels, this: HostId, named: &[FeedListing]) -> LocalFacts {
     let enforced = Vec::from_iter(named.iter().filter(|named| named.mode == RuleMode::Enforce));
     let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
     let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);

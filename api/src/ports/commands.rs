@@ -26,7 +26,7 @@ pub enum GeoSource {
 
 /// What to do if a new database moves many addresses to other countries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnDoubt {
+pub enum OnSuspiciousDatabase {
     /// Refuse it, with the numbers.
     Refuse,
     /// Accept it: an administrator has confirmed it.

@@ -12,7 +12,7 @@ use thiserror::Error;
 
 /// A place in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum At {
+pub enum IndexOrTime {
     /// After this entry.
     Index(LogIndex),
     /// After everything that was accepted by this time.
@@ -23,11 +23,11 @@ pub enum At {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EntryQuery {
     /// From this entry on, or from the first that was accepted at this time.
-    pub since: Option<At>,
+    pub since: Option<IndexOrTime>,
     /// Up to this entry, or to the last that was accepted by this time.
-    pub until: Option<At>,
+    pub until: Option<IndexOrTime>,
     /// A second upper bound, which must not be in the future.
-    pub at: Option<At>,
+    pub at: Option<IndexOrTime>,
     /// Which come first.
     pub order: SortOrder,
     /// The limit.

@@ -12,15 +12,15 @@ pub struct ProcessView {
     /// The capabilities that it has kept.
     pub capabilities: Vec<String>,
     /// The filter of its system calls.
-    pub seccomp: Guard,
+    pub seccomp: SandboxState,
     /// The rules for its files.
-    pub landlock: Guard,
+    pub landlock: SandboxState,
 }
 
 /// Whether one of the kernel's guards confines a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Guard {
+pub enum SandboxState {
     /// It does.
     InForce,
     /// The kernel lacks it.

@@ -93,10 +93,10 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
     };
     let rows = attacks.into_rows(filter, order(sort.as_deref())?);
     let attacks = rows.map(move |row| attack(&row, &cluster, &endpoints, &then));
-    Ok(context.stamp(respond::file(media_type, pieces(format, attacks))))
+    Ok(context.stamp(respond::file(media_type, chunks(format, attacks))))
 }
 
-fn pieces(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterator<Item = String> {
+fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterator<Item = String> {
     let (mut attacks, mut is_begun) = (attacks.peekable(), false);
     std::iter::from_fn(move || {
         let mut text = String::new();

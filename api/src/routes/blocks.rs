@@ -22,7 +22,7 @@ use super::{consistency, harm, lock_out, past, respond};
 use crate::app::App;
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
-use crate::ports::{At, EntryQuery, Reads, Tail};
+use crate::ports::{IndexOrTime, EntryQuery, Reads, Tail};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::post("/blocks", |call| Box::pin(block(call))).may(Privilege::SipBlock).names_harm(),
@@ -148,7 +148,7 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
         Tail::Entries { entries, upto: _ } => entries.into_iter().next().map(|(_, envelope)| envelope),
         // The request was repeated long after the entry.
         Tail::TooOld => {
-            let (since, order) = (Some(At::Index(index)), SortOrder::Ascending);
+            let (since, order) = (Some(IndexOrTime::Index(index)), SortOrder::Ascending);
             let filter = EntryFilter::default();
             let query = EntryQuery { since, until: since, at: None, order, most: 1, filter };
             let found = reads.entries(query).await.map_err(past::problem)?;

@@ -28,7 +28,7 @@ use super::past;
 use crate::app::App;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
-use crate::ports::{At, ClusterView};
+use crate::ports::{IndexOrTime, ClusterView};
 use crate::request::Request;
 
 pub(super) const LOG_INDEX: HeaderName = HeaderName::from_static("x-log-index");
@@ -47,12 +47,12 @@ const QUIET_LEADER: Duration = Duration::from_secs(5);
 struct Freshness {
     min_index: Option<LogIndex>,
     is_linearizable: bool,
-    at: Option<At>,
+    at: Option<IndexOrTime>,
 }
 
 /// Takes the parameters that all reads share out of the query and waits for what they ask. Returns
 /// the place in the past, if the request names one.
-pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<At>, ApiError> {
+pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<IndexOrTime>, ApiError> {
     let (asked, rest) = take(&request.query)?;
     request.query = rest;
     if asked.is_linearizable && app.ports.reads.confirm().await.is_none() {
@@ -163,14 +163,14 @@ mod tests {
     #[test]
     fn shared_parameters_are_split_from_an_endpoints_own() {
         let (asked, rest) = take("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
-        let at = Some(At::Index(LogIndex::new(3)));
+        let at = Some(IndexOrTime::Index(LogIndex::new(3)));
         assert_eq!(asked, Freshness { min_index: Some(LogIndex::new(7)), is_linearizable: true, at });
         assert_eq!(rest, "q=a%26b&page=2");
         assert_eq!(take("").unwrap(), (Freshness::default(), String::new()));
         assert!(take("min_index=x").is_err());
         assert!(take("consistency=strong").is_err());
         let time = Timestamp::from_seconds(1_767_322_800);
-        assert_eq!(take("at=2026-01-02T03%3A00:00Z").unwrap().0.at, Some(At::Time(time)));
+        assert_eq!(take("at=2026-01-02T03%3A00:00Z").unwrap().0.at, Some(IndexOrTime::Time(time)));
         assert!(take("at=yesterday").is_err());
     }
 }

@@ -36,7 +36,7 @@ use crate::dto::host;
 use crate::dto::live::{self, Message};
 use crate::dto::page::List;
 use crate::error::ApiError;
-use crate::ports::{At, ClusterView, EntryQuery, Tail};
+use crate::ports::{IndexOrTime, ClusterView, EntryQuery, Tail};
 use crate::visibility::Viewer;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
@@ -299,7 +299,7 @@ impl EventStream {
     /// Sends some entries that only the disk still has; returns the last one that was read.
     async fn send_stored(&self, after: LogIndex) -> Result<LogIndex, Ended> {
         let (since, order, filter) =
-            (Some(At::Index(after.next())), SortOrder::Ascending, self.filter.clone());
+            (Some(IndexOrTime::Index(after.next())), SortOrder::Ascending, self.filter.clone());
         let query = EntryQuery { since, until: None, at: None, order, most: STORED_AT_ONCE, filter };
         let found = self.app.ports.reads.entries(query).await.map_err(|_| Ended)?;
         let rights = self.check_rights()?;

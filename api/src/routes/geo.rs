@@ -17,7 +17,7 @@ use crate::app::App;
 use crate::auth::digest;
 use crate::dto::geo;
 use crate::error::{ApiError, Code};
-use crate::ports::{GeoSource, OnDoubt};
+use crate::ports::{GeoSource, OnSuspiciousDatabase};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/geo", |call| Box::pin(show(call))).may(Privilege::SipRead),
@@ -40,7 +40,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 /// The body is the file.
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
-    let (app, doubts) = (Arc::clone(&call.app), doubts(&call)?);
+    let (app, on_suspicious_database) = (Arc::clone(&call.app), on_suspicious_database(&call)?);
     let _alone = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
@@ -52,14 +52,14 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     })
     .await?;
     call.set_body_hash(digest(&[&bytes]));
-    choose(call, GeoSource::Upload(bytes), doubts).await
+    choose(call, GeoSource::Upload(bytes), on_suspicious_database).await
 }
 
 /// Downloads it from the URL of the host's configuration.
 async fn fetch(call: Call) -> Result<Response, ApiError> {
-    let (app, doubts) = (Arc::clone(&call.app), doubts(&call)?);
+    let (app, on_suspicious_database) = (Arc::clone(&call.app), on_suspicious_database(&call)?);
     let _alone = acquire_import_permit(&app)?;
-    choose(call, GeoSource::Configured, doubts).await
+    choose(call, GeoSource::Configured, on_suspicious_database).await
 }
 
 /// While it is checked, a database is several times in memory: one at a time.
@@ -70,15 +70,15 @@ fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
     })
 }
 
-fn doubts(call: &Call) -> Result<OnDoubt, ApiError> {
+fn on_suspicious_database(call: &Call) -> Result<OnSuspiciousDatabase, ApiError> {
     let UpdateQuery { confirm } = call.query()?;
-    Ok(if confirm { OnDoubt::Accept } else { OnDoubt::Refuse })
+    Ok(if confirm { OnSuspiciousDatabase::Accept } else { OnSuspiciousDatabase::Refuse })
 }
 
-async fn choose(call: Call, source: GeoSource, doubts: OnDoubt) -> Result<Response, ApiError> {
+async fn choose(call: Call, source: GeoSource, on_suspicious_database: OnSuspiciousDatabase) -> Result<Response, ApiError> {
     let (write, by) = (call.write()?, call.actor()?);
     let ports = &call.app.ports;
-    let prepared = ports.submit.prepare_geo_database(source, doubts).await;
+    let prepared = ports.submit.prepare_geo_database(source, on_suspicious_database).await;
     let prepared = prepared.map_err(|refusal| ApiError::rejected(&refusal))?;
     let chosen = GeoDatabaseChosen { file: prepared.file, built_at: prepared.built_at, by };
     let index = write.submit(ports, CommandBody::ChooseGeoDatabase(chosen.clone())).await?;

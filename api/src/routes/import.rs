@@ -267,11 +267,11 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         Some("csv") => (Format::Csv, "text/csv; charset=utf-8"),
         Some(_) => return Err(ApiError::invalid_parameter("format", "choose text or csv")),
     };
-    let pieces = pieces(Arc::clone(&context), list, format);
-    Ok(context.stamp(respond::file(media_type, pieces)))
+    let chunks = chunks(Arc::clone(&context), list, format);
+    Ok(context.stamp(respond::file(media_type, chunks)))
 }
 
-fn pieces(
+fn chunks(
     context: Arc<ReadContext>,
     list: AddressList,
     format: Format,

@@ -165,7 +165,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     check_address("to", &to)?;
     let name = server.host.clone();
     let app = call.app.clone();
-    let trial = app.ports.post.try_mail(server, to.clone(), letter).await;
+    let trial = app.ports.delivery.try_mail(server, to.clone(), letter).await;
     if trial.error.is_none() {
         // The mail has left, whether or not the log hears of it.
         drop(credentials::report(&app, CommandBody::mail(MailTested { server: name })).await);
@@ -178,7 +178,7 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
 async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let app = call.app.clone();
-    let trial = app.ports.post.try_webhook().await;
+    let trial = app.ports.delivery.try_webhook().await;
     let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
     drop(credentials::report(&app, CommandBody::mail(tested)).await);
     delivery_test_response("the webhook", &call.app.host_name, trial)
@@ -199,7 +199,7 @@ fn delivery_test_response(
 }
 
 fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, String> {
-    let (now, console) = (call.app.ports.reads.now(), call.app.ports.post.own_console());
+    let (now, console) = (call.app.ports.reads.now(), call.app.ports.delivery.own_console());
     let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
     letter.ok_or_else(|| {
         format!("'{}' is no example; use one of {}", example.escape_debug(), EXAMPLES.join(", "))
@@ -227,7 +227,7 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
     let log = ports.reads.views().attacks.clone();
     let found = tokio::task::spawn_blocking(move || DayOfAttacks::count(log, calendar, day)).await;
     let found = found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
-    let console = ports.post.own_console();
+    let console = ports.delivery.own_console();
     mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
 }
 

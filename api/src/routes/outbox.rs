@@ -105,7 +105,7 @@ async fn letter(call: Call) -> Result<Response, ApiError> {
         || format!("the outbox has no mail '{}'; `palisade mail queue` lists them", typed.escape_debug());
     let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;
     mail::mail_preview_response(
-        &ports.post.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?,
+        &ports.delivery.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?,
     )
 }
 

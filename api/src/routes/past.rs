@@ -4,12 +4,12 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 
 use crate::error::{ApiError, Code};
-use crate::ports::{At, PastError};
+use crate::ports::{IndexOrTime, PastError};
 
 /// Reads a parameter that names a place in the log.
-pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<At, ApiError> {
-    let index = text.parse().ok().map(|index| At::Index(LogIndex::new(index)));
-    index.or_else(|| instant(text).map(At::Time)).ok_or_else(|| {
+pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<IndexOrTime, ApiError> {
+    let index = text.parse().ok().map(|index| IndexOrTime::Index(LogIndex::new(index)));
+    index.or_else(|| instant(text).map(IndexOrTime::Time)).ok_or_else(|| {
         let advice =
             format!("'{text}' is neither the number of an entry nor a time such as 2026-01-02T03:04:05Z");
         ApiError::invalid_parameter(parameter, advice)

@@ -16,7 +16,7 @@ use super::{past, respond};
 use crate::dto::backtest::backtested;
 use crate::dto::settings::RequestedSettings;
 use crate::error::ApiError;
-use crate::ports::{At, Backtested as Judged};
+use crate::ports::{IndexOrTime, Backtested as Judged};
 
 /// How far it looks back by default.
 const USUAL: Duration = Duration::from_secs(86_400);
@@ -37,7 +37,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let Query { since } = call.query()?;
     let now = call.app.ports.reads.now();
     let since = since.map(|since| past::parse_at("since", &since)).transpose()?;
-    let since = since.unwrap_or(At::Time(now.before(USUAL)));
+    let since = since.unwrap_or(IndexOrTime::Time(now.before(USUAL)));
     let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
     let (current, known_source) = {

@@ -24,9 +24,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn process(ProcessView { name, id, capabilities, seccomp, landlock }: ProcessView) -> Process {
     let [seccomp, landlock] = [seccomp, landlock].map(|guard| match guard {
-        ports::Guard::InForce => Guard::InForce,
-        ports::Guard::Unavailable => Guard::Unavailable,
-        ports::Guard::Unused => Guard::Unused,
+        ports::SandboxState::InForce => Guard::InForce,
+        ports::SandboxState::Unavailable => Guard::Unavailable,
+        ports::SandboxState::Unused => Guard::Unused,
     });
     Process { name, id, capabilities, seccomp, landlock }
 }

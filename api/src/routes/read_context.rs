@@ -26,7 +26,7 @@ use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
-use crate::ports::{At, ClusterView, Past};
+use crate::ports::{IndexOrTime, ClusterView, Past};
 use crate::searches::SearchCache;
 
 /// The read models that a read shows, as fresh or as old as the caller wants them.
@@ -78,7 +78,7 @@ impl ReadContext {
         }
     }
 
-    async fn of_past(app: &Arc<App>, at: At) -> Result<Self, ApiError> {
+    async fn of_past(app: &Arc<App>, at: IndexOrTime) -> Result<Self, ApiError> {
         let past = app.ports.reads.past(at).await.map_err(past::problem)?;
         let freshness_headers = HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
         Ok(Self { app: Arc::clone(app), past: Some(past), behind: None, freshness_headers })

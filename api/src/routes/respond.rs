@@ -38,10 +38,10 @@ pub(super) fn text_of(media_type: &'static str, text: impl Into<Bytes>) -> Respo
 /// A file that is written piece by piece, as fast as the client reads it.
 pub(super) fn file(
     media_type: &'static str,
-    pieces: impl Iterator<Item = String> + Send + Sync + 'static,
+    chunks: impl Iterator<Item = String> + Send + Sync + 'static,
 ) -> Response {
-    let pieces = stream::iter(pieces.map(Ok::<_, Infallible>));
-    with_type(media_type, warp::reply::stream(pieces).into_response())
+    let chunks = stream::iter(chunks.map(Ok::<_, Infallible>));
+    with_type(media_type, warp::reply::stream(chunks).into_response())
 }
 
 fn with_type(media_type: &'static str, mut response: Response) -> Response {

@@ -14,7 +14,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use crate::dto::shown;
 use crate::error::ApiError;
-use crate::ports::{DeviceView, ExemptBecause, MachineView, SipListener};
+use crate::ports::{DeviceView, ExemptReason, MachineView, SipListener};
 use crate::request::is_proxied;
 
 pub(super) const ROUTES: &[Route] =
@@ -53,9 +53,9 @@ fn caller(remote: IpAddr, held: &AddressRules, headers: &HeaderMap, devices: &[D
 }
 
 /// Whether an address stays open. A signed-in caller's is exempt only until the session ends.
-fn is_spared(held: &AddressRules, spared: Option<&ExemptBecause>) -> bool {
+fn is_spared(held: &AddressRules, spared: Option<&ExemptReason>) -> bool {
     let is_listed = matches!(precedence::verdict(held), Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
-    is_listed || spared.is_some_and(|by| *by != ExemptBecause::SignIn)
+    is_listed || spared.is_some_and(|by| *by != ExemptReason::SignIn)
 }
 
 #[cfg(test)]
@@ -82,10 +82,10 @@ mod tests {
     #[test]
     fn a_session_alone_does_not_keep_an_address_open() {
         let allowed = AddressRules { allowed: Some(("203.0.113.0/24".parse().unwrap(), None)), ..AddressRules::default() };
-        assert!(is_spared(&allowed, Some(&ExemptBecause::SignIn)));
-        assert!(is_spared(&AddressRules::default(), Some(&ExemptBecause::Configuration)));
+        assert!(is_spared(&allowed, Some(&ExemptReason::SignIn)));
+        assert!(is_spared(&AddressRules::default(), Some(&ExemptReason::Configuration)));
         assert!(
-            !is_spared(&AddressRules::default(), Some(&ExemptBecause::SignIn)) && !is_spared(&AddressRules::default(), None)
+            !is_spared(&AddressRules::default(), Some(&ExemptReason::SignIn)) && !is_spared(&AddressRules::default(), None)
         );
     }
 }

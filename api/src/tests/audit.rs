@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::host::{Client, Host};
 use super::world::World;
 use crate::audit::{Format, syslog};
-use crate::ports::{AuditLog, PastError, Pieces, Reads, Tail};
+use crate::ports::{AuditLog, PastError, ChunkStream, Reads, Tail};
 
 const ADA: &str = "ada@example.net";
 
@@ -101,8 +101,8 @@ async fn an_export_resumes_follows_and_breaks_with_its_token() {
         resumed.open(Method::GET, "/api/v1/audit/export?q=block&follow=true", "").await.into_body();
     assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), rest);
     let third = host.world.attack("192.0.2.3", b"", Evidence::Proven);
-    let piece = body.frame().await.unwrap().unwrap().into_data().unwrap();
-    assert_eq!(serde_json::from_slice::<Value>(&piece).unwrap()["seq"], third.get());
+    let chunk = body.frame().await.unwrap().unwrap().into_data().unwrap();
+    assert_eq!(serde_json::from_slice::<Value>(&chunk).unwrap()["seq"], third.get());
     assert!(host.local().delete(&format!("/api/v1/users/{ADA}")).await.status.is_success());
     host.world.attack("192.0.2.4", b"", Evidence::Proven);
     assert!(body.frame().await.unwrap().is_err());
@@ -215,7 +215,7 @@ impl AuditLog for World {
     }
 
     /// Proofs are tested with real hosts.
-    fn proof(&self, _: Query) -> Result<Pieces, PastError> {
+    fn proof(&self, _: Query) -> Result<ChunkStream, PastError> {
         Err(PastError::Unreadable("this host has no files".to_owned()))
     }
 }

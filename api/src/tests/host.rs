@@ -64,7 +64,7 @@ impl Host {
             reads: Arc::clone(&world) as Arc<dyn Reads>,
             audit: world.clone(),
             secrets: Arc::new(super::people::Drawer::default()),
-            post: Arc::new(super::mail::Offline),
+            delivery: Arc::new(super::mail::Offline),
             engines: Arc::new(super::compute::FixedMetrics),
             resource_metrics: Arc::new(super::resource_metrics::Meters(Arc::clone(&world))),
             health: Arc::new(super::alerts::Lookout(Arc::clone(&world))),

@@ -30,8 +30,8 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
 use crate::ports::{
-    Accepted, At, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptBecause,
-    ExemptNetwork, GeoDatabase, GeoSource, Guard, HostView, ListenerProtocol, MachineView, MonitoringCounters, OnDoubt,
+    Accepted, IndexOrTime, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptReason,
+    ExemptNetwork, GeoDatabase, GeoSource, SandboxState, HostView, ListenerProtocol, MachineView, MonitoringCounters, OnSuspiciousDatabase,
     Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleCounters, RunsOn,
     SipListener, StateHash, Submit, SubmitError, TableCounters, Tail, TaskActivity, TaskView, TestStep,
 };
@@ -354,16 +354,16 @@ impl Submit for World {
     fn prepare_geo_database(
         &self,
         source: GeoSource,
-        doubts: OnDoubt,
+        doubts: OnSuspiciousDatabase,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>> {
         let prepared = match (source, doubts) {
-            (GeoSource::Configured, OnDoubt::Refuse) => Err(Refusal {
+            (GeoSource::Configured, OnSuspiciousDatabase::Refuse) => Err(Refusal {
                 code: "countries_change".to_owned(),
                 field: None,
                 unprobed: None,
                 detail: "36 % would change; confirm it".to_owned(),
             }),
-            (GeoSource::Configured, OnDoubt::Accept) => Ok(9),
+            (GeoSource::Configured, OnSuspiciousDatabase::Accept) => Ok(9),
             (GeoSource::Upload(bytes), _) => Ok(bytes.len() as u64),
         };
         let file = |size| SharedFile { digest: FileDigest::new([7; 32]), size };
@@ -406,11 +406,11 @@ impl Reads for World {
         self.views.read().unwrap()
     }
 
-    fn past(&self, at: At) -> BoxFuture<'_, Result<Past, PastError>> {
+    fn past(&self, at: IndexOrTime) -> BoxFuture<'_, Result<Past, PastError>> {
         let (state, last) = (self.state(), self.applied());
         let is_by = |index: LogIndex, envelope: &Envelope| match at {
-            At::Index(wanted) => index <= wanted,
-            At::Time(wanted) => envelope.accepted_at <= wanted,
+            IndexOrTime::Index(wanted) => index <= wanted,
+            IndexOrTime::Time(wanted) => envelope.accepted_at <= wanted,
         };
         let mut views = ReadModels::default();
         state.log.iter().take_while(|(index, envelope)| is_by(*index, envelope)).for_each(
@@ -418,9 +418,9 @@ impl Reads for World {
                 views.evolve(*index, envelope);
             },
         );
-        let now = if let At::Time(time) = at { time } else { views.last_accepted_at() };
+        let now = if let IndexOrTime::Time(time) = at { time } else { views.last_accepted_at() };
         let past = Past { index: views.applied(), now, views: Arc::new(views) };
-        let is_ahead = matches!(at, At::Index(wanted) if last < wanted) || state.now < now;
+        let is_ahead = matches!(at, IndexOrTime::Index(wanted) if last < wanted) || state.now < now;
         std::future::ready(if is_ahead {
             Err(PastError::Ahead { last, now: state.now })
         } else if past.index == LogIndex::default() {
@@ -433,15 +433,15 @@ impl Reads for World {
 
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>> {
         let (state, as_of) = (self.state(), self.applied());
-        let is_after = |at: Option<At>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
+        let is_after = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
             None => false,
-            Some(At::Index(at)) => at < *index,
-            Some(At::Time(at)) => at < held.accepted_at,
+            Some(IndexOrTime::Index(at)) => at < *index,
+            Some(IndexOrTime::Time(at)) => at < held.accepted_at,
         };
-        let is_before = |at: Option<At>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
+        let is_before = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
             None => false,
-            Some(At::Index(at)) => *index < at,
-            Some(At::Time(at)) => held.accepted_at < at,
+            Some(IndexOrTime::Index(at)) => *index < at,
+            Some(IndexOrTime::Time(at)) => held.accepted_at < at,
         };
         let fitting = state.log.iter().filter(|entry| {
             !is_after(query.until, entry)
@@ -459,11 +459,11 @@ impl Reads for World {
         std::future::ready(Ok(EntriesFound { entries: fitting, next, as_of })).boxed()
     }
 
-    fn backtest(&self, mut tests: [Backtest; 2], since: At) -> BoxFuture<'_, Result<Backtested, PastError>> {
+    fn backtest(&self, mut tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>> {
         let state = self.state();
         let is_wanted = |(index, held): &&(LogIndex, Arc<Envelope>)| match since {
-            At::Index(since) => since <= *index,
-            At::Time(since) => since <= held.accepted_at,
+            IndexOrTime::Index(since) => since <= *index,
+            IndexOrTime::Time(since) => since <= held.accepted_at,
         };
         let mut times = Vec::new();
         for (index, envelope) in state.log.iter().filter(is_wanted) {
@@ -524,7 +524,7 @@ impl Reads for World {
 
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork> {
         let network: IpNet = "192.0.2.88/32".parse().unwrap();
-        let by = ExemptBecause::Name("trunk.example.net".to_owned());
+        let by = ExemptReason::Name("trunk.example.net".to_owned());
         network.contains(&address).then_some(ExemptNetwork { network, by })
     }
 
@@ -542,13 +542,13 @@ impl Reads for World {
         std::future::ready(MachineView { devices, listeners }).boxed()
     }
 
-    fn opened(&self) -> Option<PanicOpened> {
+    fn panic_opened(&self) -> Option<PanicOpened> {
         self.state().opened.clone()
     }
 
-    fn named_by(&self, address: IpAddr) -> Vec<crate::ports::NamedBy> {
+    fn feeds_listing(&self, address: IpAddr) -> Vec<crate::ports::FeedListing> {
         let network: IpNet = "198.18.7.0/24".parse().unwrap();
-        let named = crate::ports::NamedBy {
+        let named = crate::ports::FeedListing {
             feed: Text::new(b"neighbours"),
             network,
             mode: log_format::event::RuleMode::Enforce,
@@ -639,8 +639,8 @@ impl Reads for World {
             name: "firewall palisade".to_owned(),
             id: 4_711,
             capabilities: vec!["CAP_NET_ADMIN".to_owned()],
-            seccomp: Guard::InForce,
-            landlock: Guard::Unavailable,
+            seccomp: SandboxState::InForce,
+            landlock: SandboxState::Unavailable,
         }]
     }
 

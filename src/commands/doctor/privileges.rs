@@ -17,8 +17,8 @@ fn processes(config: &Config) -> Option<Vec<Process>> {
     super::read::<List<Process>>(config, "/processes").map(|list| list.items)
 }
 
-fn kernel(guards: [ports::Guard; 2]) -> Finding {
-    let (health, detail) = match guards.map(|guard| guard == ports::Guard::InForce) {
+fn kernel(guards: [ports::SandboxState; 2]) -> Finding {
+    let (health, detail) = match guards.map(|guard| guard == ports::SandboxState::InForce) {
         [true, true] => (Health::Good, "the kernel has seccomp and Landlock"),
         [true, false] => (
             Health::Limited,
@@ -63,6 +63,6 @@ mod tests {
         let said = [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
         assert_eq!(said.each_ref().map(|line| line.health), [Health::Good, Health::Limited, Health::Good]);
         assert_eq!(said[1].detail, "sensor eth0 (7): no capabilities; seccomp, no Landlock");
-        assert_eq!(kernel([ports::Guard::InForce, ports::Guard::Unavailable]).health, Health::Limited);
+        assert_eq!(kernel([ports::SandboxState::InForce, ports::SandboxState::Unavailable]).health, Health::Limited);
     }
 }

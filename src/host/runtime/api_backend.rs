@@ -6,8 +6,8 @@ use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
 use api::ports::{
-    Accepted, At, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
-    LicenseFetchError, MachineView, MonitoringCounters, NamedBy, OnDoubt, Past, PastError, ProcessView, ProjectionView,
+    Accepted, IndexOrTime, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
+    LicenseFetchError, MachineView, MonitoringCounters, FeedListing, OnSuspiciousDatabase, Past, PastError, ProcessView, ProjectionView,
     Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
 };
 use futures_util::FutureExt;
@@ -81,7 +81,7 @@ impl Submit for ApiBackend {
     fn prepare_geo_database(
         &self,
         source: GeoSource,
-        doubts: OnDoubt,
+        doubts: OnSuspiciousDatabase,
     ) -> BoxFuture<'_, Result<GeoDatabase, Refusal>> {
         self.geo.prepare(source, doubts).boxed()
     }
@@ -133,7 +133,7 @@ impl Reads for ApiBackend {
         self.host.views()
     }
 
-    fn past(&self, at: At) -> BoxFuture<'_, Result<Past, PastError>> {
+    fn past(&self, at: IndexOrTime) -> BoxFuture<'_, Result<Past, PastError>> {
         self.past.find(at).boxed()
     }
 
@@ -141,7 +141,7 @@ impl Reads for ApiBackend {
         self.log_search.find(query).boxed()
     }
 
-    fn backtest(&self, tests: [Backtest; 2], since: At) -> BoxFuture<'_, Result<Backtested, PastError>> {
+    fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>> {
         self.log_search.backtest(tests, since).boxed()
     }
 
@@ -171,11 +171,11 @@ impl Reads for ApiBackend {
         Some(ExemptNetwork { network, by: by.clone() })
     }
 
-    fn opened(&self) -> Option<PanicOpened> {
+    fn panic_opened(&self) -> Option<PanicOpened> {
         self.host.opened()
     }
 
-    fn named_by(&self, address: IpAddr) -> Vec<NamedBy> {
+    fn feeds_listing(&self, address: IpAddr) -> Vec<FeedListing> {
         naming(&self.host.state.feeds.read().unwrap_or_else(PoisonError::into_inner), address)
     }
 

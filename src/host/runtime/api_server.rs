@@ -47,7 +47,7 @@ pub(crate) fn start(
     let audit = Arc::new(AuditReader::new(Arc::clone(&backend.host)));
     let ports = Ports {
         submit: backend.clone(),
-        post: backend.notifier.clone(),
+        delivery: backend.notifier.clone(),
         engines: backend.engines.clone(),
         health: backend.health.clone(),
         resource_metrics: backend.metrics.clone(),

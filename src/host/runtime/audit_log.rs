@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
 use anyhow::Context;
-use api::ports::{AuditLog, PastError, Pieces};
+use api::ports::{AuditLog, PastError, ChunkStream};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::disk::StdDisk;
@@ -67,7 +67,7 @@ impl AuditLog for AuditReader {
         .boxed()
     }
 
-    fn proof(&self, query: Query) -> Result<Pieces, PastError> {
+    fn proof(&self, query: Query) -> Result<ChunkStream, PastError> {
         let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
         let (own, (sender, chunks)) = (self.clone(), mpsc::channel(1));
         spawn_blocking(move || {

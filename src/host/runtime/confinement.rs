@@ -7,7 +7,7 @@ mod files;
 pub(super) mod host;
 
 use anyhow::Context;
-use api::ports::{Guard, ProcessView};
+use api::ports::{SandboxState, ProcessView};
 use rustix::fs::Mode;
 use rustix::process::{self, DumpableBehavior, Resource, Rlimit};
 use rustix::thread::{self, CapabilitySet, CapabilitySets};
@@ -52,12 +52,12 @@ pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessVi
 }
 
 /// What this kernel offers: seccomp and Landlock. A thread of its own tries them and ends.
-pub fn offered() -> [Guard; 2] {
+pub fn offered() -> [SandboxState; 2] {
     let tried = std::thread::spawn(|| {
         let landlock = files::restrict(&Files::None);
-        [calls::restrict(Calls::Launcher), landlock].map(|guard| guard.unwrap_or(Guard::Unavailable))
+        [calls::restrict(Calls::Launcher), landlock].map(|guard| guard.unwrap_or(SandboxState::Unavailable))
     });
-    tried.join().unwrap_or([Guard::Unavailable; 2])
+    tried.join().unwrap_or([SandboxState::Unavailable; 2])
 }
 
 /// Without new privileges, a program that the process runs, such as `nft`, gets no more than these.

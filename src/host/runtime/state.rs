@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use api::ports::{NamedBy, TaskView};
+use api::ports::{FeedListing, TaskView};
 use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
@@ -170,9 +170,9 @@ pub(crate) struct LoadedFeed {
 }
 
 /// The feeds that list an address.
-pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<NamedBy> {
+pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> {
     let naming = feeds.iter().filter_map(|feed| Some((feed, feed.named.naming(address)?)));
-    naming.map(|(feed, network)| NamedBy { feed: feed.name.clone(), network, mode: feed.mode }).collect()
+    naming.map(|(feed, network)| FeedListing { feed: feed.name.clone(), network, mode: feed.mode }).collect()
 }
 
 /// What the checkpoint thread did.

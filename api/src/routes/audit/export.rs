@@ -23,7 +23,7 @@ use crate::app::{App, stopped};
 use crate::audit::{self, Format, Pseudonyms};
 use crate::authorize::VerifiedCredential;
 use crate::error::{ApiError, Code};
-use crate::ports::Pieces;
+use crate::ports::ChunkStream;
 use crate::routes::call::Call;
 use crate::routes::past;
 
@@ -44,7 +44,7 @@ struct ExportQuery {
 
 /// What a file holds.
 enum Contents {
-    Proof(Pieces),
+    Proof(ChunkStream),
     Records(Box<Records>),
 }
 
@@ -72,14 +72,14 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
         let format = records.format;
         (Contents::Records(Box::new(records)), format)
     };
-    let (out, mut pieces) = mpsc::channel(1);
+    let (out, mut chunks) = mpsc::channel(1);
     let export = Export { app: Arc::clone(&call.app), verified_credential, out };
     tokio::spawn(async move {
         let _slot = slot;
         export.run(contents).await;
     });
     let mut response =
-        warp::reply::stream(stream::poll_fn(move |context| pieces.poll_recv(context))).into_response();
+        warp::reply::stream(stream::poll_fn(move |context| chunks.poll_recv(context))).into_response();
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(audit::media_type(format)));
     Ok(context.stamp(response))
 }
@@ -92,7 +92,7 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
     })
 }
 
-fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<Pieces, ApiError> {
+fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<ChunkStream, ApiError> {
     if !call.rights()?.reaches_all() {
         let advice = "a proof has the records of all customers; ask for format=jsonl to get those of yours";
         return Err(ApiError::new(Code::Forbidden, advice));
@@ -133,7 +133,7 @@ impl Export {
     async fn run(self, contents: Contents) {
         let written = async {
             match contents {
-                Contents::Proof(pieces) => self.write_proof(pieces).await,
+                Contents::Proof(chunks) => self.write_proof(chunks).await,
                 Contents::Records(records) => self.write_records(*records).await,
             }
         };
@@ -148,12 +148,12 @@ impl Export {
         }
     }
 
-    async fn write_proof(&self, mut pieces: Pieces) -> Result<(), ExportAborted> {
-        while let Some(piece) = pieces.recv().await {
+    async fn write_proof(&self, mut chunks: ChunkStream) -> Result<(), ExportAborted> {
+        while let Some(chunk) = chunks.recv().await {
             if !self.rights()?.reaches_all() {
                 return Err(ExportAborted);
             }
-            self.send(piece.map_err(|_| ExportAborted)?).await?;
+            self.send(chunk.map_err(|_| ExportAborted)?).await?;
         }
         Ok(())
     }
@@ -184,7 +184,7 @@ impl Export {
         self.verified_credential.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(ExportAborted)
     }
 
-    async fn send(&self, piece: Vec<u8>) -> Result<(), ExportAborted> {
-        if piece.is_empty() { Ok(()) } else { self.out.send(Ok(piece)).await.map_err(|_| ExportAborted) }
+    async fn send(&self, chunk: Vec<u8>) -> Result<(), ExportAborted> {
+        if chunk.is_empty() { Ok(()) } else { self.out.send(Ok(chunk)).await.map_err(|_| ExportAborted) }
     }
 }

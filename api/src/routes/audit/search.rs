@@ -6,7 +6,7 @@ use projections::decide::plain_email;
 use serde::Deserialize;
 
 use crate::error::ApiError;
-use crate::ports::At;
+use crate::ports::IndexOrTime;
 use crate::routes::call::Call;
 use crate::routes::entry_filter::find_subject;
 use crate::routes::past::parse_at;
@@ -53,13 +53,13 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
     };
     let mut query = Query::onwards(LogIndex::new(1), filter);
     match since.map(|text| parse_at("since", &text)).transpose()? {
-        Some(At::Index(index)) => query.from = index,
-        Some(At::Time(time)) => query.keep_since(time),
+        Some(IndexOrTime::Index(index)) => query.from = index,
+        Some(IndexOrTime::Time(time)) => query.keep_since(time),
         None => {}
     }
     match until.map(|text| parse_at("until", &text)).transpose()? {
-        Some(At::Index(index)) => query.upto = index,
-        Some(At::Time(time)) => query.filter.until = Some(time),
+        Some(IndexOrTime::Index(index)) => query.upto = index,
+        Some(IndexOrTime::Time(time)) => query.filter.until = Some(time),
         None => {}
     }
     Ok((context, query))

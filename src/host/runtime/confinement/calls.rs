@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 
-use api::ports::Guard;
+use api::ports::SandboxState;
 use libc::*;
 use seccompiler::SeccompCmpOp::{self, Eq, MaskedEq, Ne};
 use seccompiler::{
@@ -126,14 +126,14 @@ impl Allowed {
 }
 
 /// Restricts the calling thread, and the threads and programs that it starts.
-pub(super) fn restrict(calls: Calls) -> anyhow::Result<Guard> {
-    let Ok(architecture) = std::env::consts::ARCH.try_into() else { return Ok(Guard::Unavailable) };
+pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
+    let Ok(architecture) = std::env::consts::ARCH.try_into() else { return Ok(SandboxState::Unavailable) };
     let unknown = SeccompAction::Errno(ENOSYS.cast_unsigned());
     let filter = SeccompFilter::new(allowed(calls)?.0, unknown, SeccompAction::Allow, architecture)?;
     match seccompiler::apply_filter(&BpfProgram::try_from(filter)?) {
-        Ok(()) => Ok(Guard::InForce),
+        Ok(()) => Ok(SandboxState::InForce),
         // The kernel lacks filters, or an outer one forbids them.
-        Err(seccompiler::Error::Seccomp(_)) => Ok(Guard::Unavailable),
+        Err(seccompiler::Error::Seccomp(_)) => Ok(SandboxState::Unavailable),
         Err(error) => Err(error.into()),
     }
 }
@@ -206,7 +206,7 @@ mod tests {
         let (mut channel, mut other) = UnixStream::pair().unwrap();
         let calls = calls(channel.as_raw_fd());
         let tried = std::thread::spawn(move || {
-            assert_eq!(restrict(calls).unwrap(), Guard::InForce);
+            assert_eq!(restrict(calls).unwrap(), SandboxState::InForce);
             let is_allowed = |done: io::Result<()>| done.is_ok();
             [
                 is_allowed(File::open("/dev/null").map(drop)),
@@ -232,7 +232,7 @@ mod tests {
         use rustix::net::{AddressFamily, SocketType, netlink, socket};
 
         let tried = std::thread::spawn(|| {
-            assert_eq!(restrict(Calls::Host).unwrap(), Guard::InForce);
+            assert_eq!(restrict(Calls::Host).unwrap(), SandboxState::InForce);
             [netlink::SOCK_DIAG, netlink::NETFILTER]
                 .map(|protocol| socket(AddressFamily::NETLINK, SocketType::DGRAM, Some(protocol)).is_ok())
         });

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use api::ports::Guard;
+use api::ports::SandboxState;
 use landlock::{
     ABI, Access, AccessFs, BitFlags, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
     RulesetStatus, path_beneath_rules,
@@ -39,11 +39,11 @@ pub(crate) enum Files {
 }
 
 /// Restricts the calling thread, and the threads and programs that it starts.
-pub(super) fn restrict(files: &Files) -> anyhow::Result<Guard> {
+pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
     let paths = |paths: &[&str]| paths.iter().map(PathBuf::from).collect::<Vec<_>>();
     let (read, write) = (AccessFs::ReadFile | AccessFs::ReadDir, AccessFs::from_write(VERSION));
     let (handled, rules): (BitFlags<AccessFs>, _) = match files {
-        Files::All => return Ok(Guard::Unused),
+        Files::All => return Ok(SandboxState::Unused),
         Files::None => (AccessFs::from_all(VERSION), Vec::new()),
         Files::Programs => (
             AccessFs::from_all(VERSION),
@@ -53,7 +53,7 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<Guard> {
                 (paths(&["/dev/null"]), read | write),
             ],
         ),
-        Files::WriteOnlyIn(_) if !can_allow_moves() => return Ok(Guard::Unavailable),
+        Files::WriteOnlyIn(_) if !can_allow_moves() => return Ok(SandboxState::Unavailable),
         Files::WriteOnlyIn(places) => (write | AccessFs::Execute, vec![(places.clone(), write)]),
     };
     let mut ruleset = Ruleset::default().handle_access(handled)?.create()?;
@@ -62,8 +62,8 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<Guard> {
         ruleset = ruleset.add_rules(path_beneath_rules(paths, access))?;
     }
     Ok(match ruleset.restrict_self()?.ruleset {
-        RulesetStatus::FullyEnforced | RulesetStatus::PartiallyEnforced => Guard::InForce,
-        RulesetStatus::NotEnforced => Guard::Unavailable,
+        RulesetStatus::FullyEnforced | RulesetStatus::PartiallyEnforced => SandboxState::InForce,
+        RulesetStatus::NotEnforced => SandboxState::Unavailable,
     })
 }
 
@@ -93,7 +93,7 @@ mod tests {
                 (guard, [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()])
             };
             let (guard, works) = std::thread::scope(|threads| threads.spawn(tried).join().unwrap());
-            assert_eq!(works, if guard == Guard::InForce { expected } else { [true; 4] });
+            assert_eq!(works, if guard == SandboxState::InForce { expected } else { [true; 4] });
         };
         check(Files::None, [false; 4]);
         check(Files::Programs, [false, false, false, true]);

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::ports::ExemptBecause;
+use api::ports::ExemptReason;
 use config::{Config, FirewallConfig};
 use futures_util::future::join_all;
 use ipnet::IpNet;
@@ -82,10 +82,10 @@ impl Exemptions {
     /// All exemptions, each with its reason. People who are signed in are among them: a block of
     /// their own address would lock out those who could lift it.
     pub(crate) fn now(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
-        let signed_in = signed_in.into_iter().map(|address| (IpNet::from(address), ExemptBecause::SignIn));
+        let signed_in = signed_in.into_iter().map(|address| (IpNet::from(address), ExemptReason::SignIn));
         let shared = self.lock();
         let named = shared.known.addresses(self.clocks.now().wall);
-        let named = named.map(|(address, name)| (IpNet::from(address), ExemptBecause::Name(name.to_owned())));
+        let named = named.map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
         // If several reasons apply, the lasting one is shown.
         signed_in.chain(named).chain(shared.permanent.clone()).collect()
     }

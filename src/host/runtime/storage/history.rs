@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use actuators::system;
 use anyhow::Context;
-use api::ports::{At, Past, PastError};
+use api::ports::{IndexOrTime, Past, PastError};
 use log_format::disk::{Disk, StdDisk};
 use log_format::history::History;
 use log_format::ids::LogIndex;
@@ -65,14 +65,14 @@ struct Cache {
     /// The oldest first.
     kept: VecDeque<CachedModels>,
     /// The one in work first, each with the time of its last request.
-    wanted: VecDeque<(At, Instant)>,
+    wanted: VecDeque<(IndexOrTime, Instant)>,
     progress: Option<Progress>,
     /// The last failure, until a request has got it.
-    failed: Option<(At, PastError)>,
+    failed: Option<(IndexOrTime, PastError)>,
 }
 
 struct CachedModels {
-    at: At,
+    at: IndexOrTime,
     past: Past,
     until: Instant,
     /// What it has forgotten.
@@ -104,7 +104,7 @@ pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
 
 impl HistoryCache {
     /// The read models at a moment, if they can be had within [`PATIENCE`].
-    pub(crate) async fn find(&self, at: At) -> Result<Past, PastError> {
+    pub(crate) async fn find(&self, at: IndexOrTime) -> Result<Past, PastError> {
         let (last, now) = (*self.0.host.state.applied.borrow(), self.0.host.clocks.now().wall);
         check_reached(at, last, now)?;
         let mut done = self.0.done.subscribe();
@@ -125,7 +125,7 @@ impl HistoryCache {
     }
 
     /// The answer for a moment, if it is known; `None`: the thread will find out.
-    fn known_answer(&self, at: At) -> Option<Result<Past, PastError>> {
+    fn known_answer(&self, at: IndexOrTime) -> Option<Result<Past, PastError>> {
         let forgotten = self.0.host.views().forgotten();
         let (mut cache, now) = (self.cache(), Instant::now());
         cache.forget(now, &forgotten);
@@ -170,7 +170,7 @@ impl HistoryCache {
     }
 
     /// Waits for a request, and drops expired states.
-    fn next(&self) -> At {
+    fn next(&self) -> IndexOrTime {
         let mut cache = self.cache();
         loop {
             let now = Instant::now();
@@ -184,7 +184,7 @@ impl HistoryCache {
         }
     }
 
-    fn make(&self, history: &History<StdDisk>, at: At) -> Result<(Past, Forgotten), PastError> {
+    fn make(&self, history: &History<StdDisk>, at: IndexOrTime) -> Result<(Past, Forgotten), PastError> {
         let unreadable = |error: anyhow::Error| {
             tracing::error!(error = format!("{error:#}"), "cannot fold the log up to an earlier moment");
             PastError::Unreadable(format!("{error:#}"))
@@ -193,8 +193,8 @@ impl HistoryCache {
         let mut views = self.nearest(history, at);
         let (from, since) = (views.applied(), Instant::now());
         let index = match at {
-            At::Index(index) => index,
-            At::Time(time) => accepted_after(history, time, from, applied).map_err(unreadable)?,
+            IndexOrTime::Index(index) => index,
+            IndexOrTime::Time(time) => accepted_after(history, time, from, applied).map_err(unreadable)?,
         };
         let report = |folded| self.cache().progress = Some(Progress { from, folded, upto: index, since });
         report(from);
@@ -208,8 +208,8 @@ impl HistoryCache {
             return Err(first.map_or(PastError::Busy, |(index, at)| PastError::Before { index, at }));
         }
         let now = match at {
-            At::Index(_) => views.last_accepted_at(),
-            At::Time(time) => time,
+            IndexOrTime::Index(_) => views.last_accepted_at(),
+            IndexOrTime::Time(time) => time,
         };
         let (attacks, forgotten) = {
             let present = self.0.host.views();
@@ -221,10 +221,10 @@ impl HistoryCache {
     }
 
     /// The nearest state at or before a moment: a cached one, a saved one, or the empty one.
-    fn nearest(&self, history: &History<StdDisk>, at: At) -> ReadModels {
+    fn nearest(&self, history: &History<StdDisk>, at: IndexOrTime) -> ReadModels {
         let is_before = |index, accepted_at| match at {
-            At::Index(wanted) => index <= wanted,
-            At::Time(wanted) => accepted_at <= wanted,
+            IndexOrTime::Index(wanted) => index <= wanted,
+            IndexOrTime::Time(wanted) => accepted_at <= wanted,
         };
         let cached = self.cache().take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
         let (applied, held) = (*self.0.host.state.applied.borrow(), self.0.host.views().attacks.parts());
@@ -268,10 +268,10 @@ impl Progress {
 }
 
 /// Refuses moments in the future.
-pub(crate) fn check_reached(at: At, last: LogIndex, now: Timestamp) -> Result<(), PastError> {
+pub(crate) fn check_reached(at: IndexOrTime, last: LogIndex, now: Timestamp) -> Result<(), PastError> {
     let is_ahead = match at {
-        At::Index(index) => last < index,
-        At::Time(time) => now < time,
+        IndexOrTime::Index(index) => last < index,
+        IndexOrTime::Time(time) => now < time,
     };
     if is_ahead { Err(PastError::Ahead { last, now }) } else { Ok(()) }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use anyhow::Context;
-use api::ports::{At, Backtested, EntriesFound, EntryQuery, PastError};
+use api::ports::{IndexOrTime, Backtested, EntriesFound, EntryQuery, PastError};
 use log_format::disk::{Disk, StdDisk};
 use log_format::envelope::Envelope;
 use log_format::history::History;
@@ -52,7 +52,7 @@ impl LogSearch {
     }
 
     /// Runs back-tests; see [`api::ports::Reads::backtest`].
-    pub(crate) async fn backtest(&self, tests: [Backtest; 2], since: At) -> Result<Backtested, PastError> {
+    pub(crate) async fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> Result<Backtested, PastError> {
         let (last, now) = (*self.host.state.applied.borrow(), self.host.clocks.now().wall);
         check_reached(since, last, now)?;
         self.read(move |history| judge(history, tests, since, last, now)).await
@@ -83,10 +83,10 @@ fn search<D: Disk + Clone>(
     query: &EntryQuery,
     last: LogIndex,
 ) -> anyhow::Result<EntriesFound> {
-    let upto = |at: Option<At>| match at {
+    let upto = |at: Option<IndexOrTime>| match at {
         None => Ok(last),
-        Some(At::Index(index)) => Ok(index.min(last)),
-        Some(At::Time(time)) => accepted_by(history, time, last),
+        Some(IndexOrTime::Index(index)) => Ok(index.min(last)),
+        Some(IndexOrTime::Time(time)) => accepted_by(history, time, last),
     };
     let as_of = upto(query.at)?;
     let end = upto(query.until)?.min(as_of);
@@ -101,10 +101,10 @@ fn search<D: Disk + Clone>(
 }
 
 /// The first entry at or after a place.
-fn first_since<D: Disk>(history: &History<D>, since: At, last: LogIndex) -> anyhow::Result<LogIndex> {
+fn first_since<D: Disk>(history: &History<D>, since: IndexOrTime, last: LogIndex) -> anyhow::Result<LogIndex> {
     match since {
-        At::Index(index) => Ok(index.max(LogIndex::new(1))),
-        At::Time(time) => {
+        IndexOrTime::Index(index) => Ok(index.max(LogIndex::new(1))),
+        IndexOrTime::Time(time) => {
             let before = Timestamp::from_nanos(time.nanos().saturating_sub(1));
             Ok(accepted_by(history, before, last)?.next())
         }
@@ -114,7 +114,7 @@ fn first_since<D: Disk>(history: &History<D>, since: At, last: LogIndex) -> anyh
 fn judge<D: Disk>(
     history: &History<D>,
     mut tests: [Backtest; 2],
-    since: At,
+    since: IndexOrTime,
     last: LogIndex,
     now: Timestamp,
 ) -> anyhow::Result<Backtested> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use actuators::fetch::{self, FetchError, Fetched, Fetcher, Reason, Wanted};
 use actuators::geo::{Database, Geo, installed};
-use api::ports::{GeoDatabase, GeoSource, OnDoubt};
+use api::ports::{GeoDatabase, GeoSource, OnSuspiciousDatabase};
 use chrono::{DateTime, Months, Utc};
 use config::{Config, URL_IS_EMPTY};
 use hyper::StatusCode;
@@ -169,7 +169,7 @@ pub(crate) struct DatabaseValidator {
 
 impl DatabaseValidator {
     /// Checks a database against the one in use, and stores it for all hosts.
-    pub(crate) async fn prepare(&self, source: GeoSource, doubts: OnDoubt) -> Result<GeoDatabase, Refusal> {
+    pub(crate) async fn prepare(&self, source: GeoSource, doubts: OnSuspiciousDatabase) -> Result<GeoDatabase, Refusal> {
         let now = self.host.clocks.now().wall;
         let bytes = match source {
             GeoSource::Upload(bytes) => bytes,
@@ -211,7 +211,7 @@ fn examine(
     geo: &Geo,
     files: &SharedFiles,
     bytes: Vec<u8>,
-    doubts: OnDoubt,
+    doubts: OnSuspiciousDatabase,
     now: Timestamp,
 ) -> Result<GeoDatabase, Refusal> {
     let wrong = |detail: String| refusal("not_a_database", Some("database"), format!("database: {detail}"));
@@ -220,7 +220,7 @@ fn examine(
     let current = geo.now().database;
     match new.countries.examine(current.as_ref().map(|current| &current.countries), now) {
         Ok(()) => {}
-        Err(Unsuitable::Changed { .. }) if doubts == OnDoubt::Accept => {}
+        Err(Unsuitable::Changed { .. }) if doubts == OnSuspiciousDatabase::Accept => {}
         Err(held @ Unsuitable::Changed { .. }) => return Err(refusal("countries_change", None, held.to_string())),
         Err(unfit @ (Unsuitable::FewCountries { .. } | Unsuitable::FromFuture { .. } | Unsuitable::Older { .. })) => {
             return Err(wrong(unfit.to_string()));
