@@ -50,7 +50,7 @@ pub enum Command {
         #[command(flatten)]
         vps: NameArguments,
         #[command(flatten)]
-        out: Out,
+        out: ExportTarget,
         /// Export the snapshot with this label, or the recovery point or backup with this id
         #[arg(long, value_name = "SNAPSHOT")]
         from: Option<String>,
@@ -70,7 +70,7 @@ pub enum Command {
 
 /// Where an export goes.
 #[derive(Args)]
-pub struct Out {
+pub struct ExportTarget {
     /// The file to write, or - for standard output
     #[arg(long, value_name = "FILE", value_parser = named)]
     out: String,
@@ -176,13 +176,13 @@ struct Exported<'a> {
 }
 
 /// A private file beside its destination. Dropping it removes the file, unless it has its name.
-struct Draft {
+struct TemporaryFile {
     file: File,
     path: PathBuf,
     destination: PathBuf,
 }
 
-impl Draft {
+impl TemporaryFile {
     fn beside(typed: &Path) -> io::Result<Self> {
         refuse_copied_link(typed)?;
         let destination = fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?;
@@ -197,20 +197,20 @@ impl Draft {
     }
 }
 
-impl Drop for Draft {
+impl Drop for TemporaryFile {
     fn drop(&mut self) {
         drop(fs::remove_file(&self.path));
     }
 }
 
-impl Out {
+impl ExportTarget {
     /// Writes the export at this path of the API. `what` names it for the user.
     pub(super) fn export(&self, host: &Host, url: &str, what: &str) -> Result<(), Failure> {
         if let Some(stream) = self.stream()? {
             // A signal ends this process as it ends the rest of its pipeline.
             return block_on(self.fetch(host, url, &stream)).map(|bytes| self.note(bytes));
         }
-        let draft = Draft::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
+        let draft = TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
         let bytes = until_signal(self.fetch(host, url, &draft.file))??;
         draft.commit().map_err(|error| self.unwritable(&error))?;
         self.note(bytes);
@@ -260,7 +260,7 @@ impl Out {
 
 /// What an old machine has, for the settings that the user has left open.
 #[derive(Default)]
-struct Former {
+struct OldMachineDefaults {
     address: Option<String>,
     mac: Option<String>,
     memory_bytes: Option<u64>,
@@ -268,7 +268,7 @@ struct Former {
 }
 
 impl Import {
-    fn url(&self, former: &Former) -> String {
+    fn url(&self, former: &OldMachineDefaults) -> String {
         let query = query_string(&[
             ("name", self.name.as_deref()),
             ("network", self.network.as_deref()),
@@ -301,7 +301,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         }
         (Some(old), false) => passes::first_over_ssh(arguments, old)?,
         (None, false) => {
-            let started = send_file(host, ("POST", &arguments.url(&Former::default())), file)?;
+            let started = send_file(host, ("POST", &arguments.url(&OldMachineDefaults::default())), file)?;
             Some(FirstPass { started, serves_sip: false })
         }
     };

@@ -5,7 +5,7 @@ use api_types::compute::{
 };
 use clap::{Args, Subcommand};
 
-use super::archives::Out;
+use super::archives::ExportTarget;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
@@ -91,7 +91,7 @@ pub enum Command {
         #[command(flatten)]
         backup: Backup,
         #[command(flatten)]
-        out: Out,
+        out: ExportTarget,
     },
     /// Remove a backup
     ///

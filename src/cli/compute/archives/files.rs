@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine_protocol::{Listed, Listing, Pass};
 
 use super::facts::{Facts, State};
-use super::mounts::{Fate, KERNEL_FOLDERS, Mount, is_within};
+use super::mounts::{MountHandling, KERNEL_FOLDERS, Mount, is_within};
 use super::record::{INTERFACES_FILE, RECORD_FILE, Record};
 use super::script::{self, quoted};
 
@@ -72,11 +72,11 @@ impl Selection {
         // A folder comes before those below it.
         for (folder, mount) in facts.state.mounts.iter().filter(|(folder, _)| *folder != "/") {
             let is_hidden = selection.named_mounts.keys().any(|named| is_within(folder, named));
-            match mount.fate() {
+            match mount.handling() {
                 _ if is_hidden || selection.is_excluded(folder) => {}
-                Fate::Copied => _ = selection.mounts.insert(folder.clone(), mount.clone()),
-                Fate::Named(why) => _ = selection.named_mounts.insert(folder.clone(), why),
-                Fate::Kernel => {}
+                MountHandling::Copied => _ = selection.mounts.insert(folder.clone(), mount.clone()),
+                MountHandling::Named(why) => _ = selection.named_mounts.insert(folder.clone(), why),
+                MountHandling::Kernel => {}
             }
         }
         selection

@@ -35,14 +35,14 @@ const MAX_STATE_BYTES: u64 = 64;
 /// A running guard. Dropping this ends the connection.
 pub(super) struct Guard {
     ssh: Child,
-    orders: Sender<&'static str>,
-    heard: Arc<(Mutex<Heard>, Condvar)>,
+    commands: Sender<&'static str>,
+    status: Arc<(Mutex<GuardStatus>, Condvar)>,
     /// Whether the machine has an address of the server, and so must leave the network.
     pub(super) shares_address: bool,
 }
 
 /// The guard's last word.
-struct Heard {
+struct GuardStatus {
     state: String,
     at: Instant,
 }
@@ -50,7 +50,7 @@ struct Heard {
 /// What a server and the guard of its machine both know, also in a later command.
 pub(super) struct Secrets {
     /// An address of the reserved range 240.0.0.0/8, which no machine has.
-    bell: IpAddr,
+    signal_address: IpAddr,
     spare_mac: Mac,
 }
 
@@ -58,12 +58,12 @@ impl Secrets {
     pub(super) fn of(vps: &Vps) -> Self {
         let hash = digest(&SHA256, vps.id.as_bytes());
         let [a, b, c, d, e] = hash.as_ref().first_chunk().copied().unwrap_or_default();
-        Self { bell: IpAddr::from([240, a, b, c | 1]), spare_mac: Mac([2, a, b, c, d, e]) }
+        Self { signal_address: IpAddr::from([240, a, b, c | 1]), spare_mac: Mac([2, a, b, c, d, e]) }
     }
 
     /// The script with which a server at this address tells the guard to switch off.
-    pub(super) fn bell_script(&self, address: IpAddr) -> String {
-        let variables = [("address", address.to_string()), ("bell", self.bell.to_string())];
+    pub(super) fn switch_off_script(&self, address: IpAddr) -> String {
+        let variables = [("address", address.to_string()), ("bell", self.signal_address.to_string())];
         script::with_variables(&variables, &[script::NEIGHBOURS, script::BELL])
     }
 }
@@ -93,7 +93,7 @@ fn guard_script(facts: &Facts, vps: &Vps, waves: &[Vec<String>]) -> String {
         ("other_cards", other_cards.join(" ")),
         ("gateway", text(gateway)),
         ("spare_mac", secrets.spare_mac.to_string()),
-        ("bell", secrets.bell.to_string()),
+        ("bell", secrets.signal_address.to_string()),
         ("start_seconds", START_TIME.as_secs().to_string()),
         ("blind_seconds", BLIND_TIME.as_secs().to_string()),
     ];
@@ -111,31 +111,31 @@ impl Guard {
         let variables = [("guard", guard_script(facts, vps, waves))];
         let mut ssh = old.spawn(&script::with_variables(&variables, &[script::RELAY]))?;
         let (input, output) = ssh.stdin.take().zip(ssh.stdout.take()).ok_or(io::ErrorKind::NotConnected)?;
-        let first = Heard { state: "stopping".to_owned(), at: Instant::now() };
-        let heard = Arc::new((Mutex::new(first), Condvar::new()));
-        let (orders, queue) = mpsc::channel();
-        let shared = Arc::clone(&heard);
+        let first = GuardStatus { state: "stopping".to_owned(), at: Instant::now() };
+        let status = Arc::new((Mutex::new(first), Condvar::new()));
+        let (commands, queue) = mpsc::channel();
+        let shared = Arc::clone(&status);
         thread::spawn(move || {
             drop(relay(input, output, &queue, &shared));
             publish(&shared, "lost");
         });
-        Ok(Self { ssh, orders, heard, shares_address: shared_address(facts, vps).is_some() })
+        Ok(Self { ssh, commands, status, shares_address: shared_address(facts, vps).is_some() })
     }
 
     /// Waits until the guard has left a state, or is silent, and returns its last word.
     fn await_end_of(&self, state: &str, max_silence: Duration, is_given_up: &dyn Fn() -> bool) -> String {
-        let (heard, changed) = &*self.heard;
-        let mut heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
-        while heard.state == state && heard.at.elapsed() < max_silence && !is_given_up() {
-            heard = changed.wait_timeout(heard, BEAT_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
+        let (status, changed) = &*self.status;
+        let mut status = status.lock().unwrap_or_else(PoisonError::into_inner);
+        while status.state == state && status.at.elapsed() < max_silence && !is_given_up() {
+            status = changed.wait_timeout(status, BEAT_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
         }
-        heard.state.clone()
+        status.state.clone()
     }
 
     /// Gives an order, and returns the state that follows `state`.
     fn order(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
         let began = Instant::now();
-        _ = self.orders.send(order);
+        _ = self.commands.send(order);
         self.await_end_of(state, max_silence, &|| ORDER_TIME < began.elapsed())
     }
 
@@ -180,12 +180,12 @@ impl Drop for Guard {
 fn relay(
     mut input: ChildStdin,
     output: ChildStdout,
-    orders: &Receiver<&'static str>,
-    heard: &(Mutex<Heard>, Condvar),
+    commands: &Receiver<&'static str>,
+    status: &(Mutex<GuardStatus>, Condvar),
 ) -> io::Result<()> {
     let mut output = BufReader::new(output);
     loop {
-        let order = match orders.recv_timeout(BEAT_INTERVAL) {
+        let order = match commands.recv_timeout(BEAT_INTERVAL) {
             Ok(order) => order,
             Err(RecvTimeoutError::Timeout) => "beat",
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -195,12 +195,12 @@ fn relay(
         if output.by_ref().take(MAX_STATE_BYTES).read_line(&mut state)? == 0 {
             return Ok(());
         }
-        publish(heard, state.trim());
+        publish(status, state.trim());
     }
 }
 
-fn publish((heard, changed): &(Mutex<Heard>, Condvar), state: &str) {
-    *heard.lock().unwrap_or_else(PoisonError::into_inner) =
-        Heard { state: state.to_owned(), at: Instant::now() };
+fn publish((status, changed): &(Mutex<GuardStatus>, Condvar), state: &str) {
+    *status.lock().unwrap_or_else(PoisonError::into_inner) =
+        GuardStatus { state: state.to_owned(), at: Instant::now() };
     changed.notify_all();
 }

@@ -17,7 +17,7 @@ pub(super) struct Mount {
 
 /// What a move does with a mount.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum MountHandling {
     Copied,
     Kernel,
     /// It is left out for this reason, which the survey shows.
@@ -40,23 +40,23 @@ impl Mount {
     }
 
     /// No type of file system is unknown here: what is neither the kernel's nor remote is copied.
-    pub(super) fn fate(&self) -> Fate {
+    pub(super) fn handling(&self) -> MountHandling {
         let Self { folder, kind, source, .. } = self;
         if folder == "/" {
-            Fate::Copied
+            MountHandling::Copied
         } else if let Some(top) = KERNEL_FOLDERS.iter().find(|top| is_within(folder, top)) {
             // The source of a disk or a share is a path, and that of the kernel's own a word.
             if source.contains('/') {
-                Fate::Named(format!("{source} is mounted below {top}, which every boot fills afresh"))
+                MountHandling::Named(format!("{source} is mounted below {top}, which every boot fills afresh"))
             } else {
-                Fate::Kernel
+                MountHandling::Kernel
             }
         } else if self.is_remote() {
-            Fate::Named(format!("it is mounted from {source}, which a container cannot do"))
+            MountHandling::Named(format!("it is mounted from {source}, which a container cannot do"))
         } else if self.has_no_blocks {
-            Fate::Named(format!("its file system, {kind}, reports no storage of its own"))
+            MountHandling::Named(format!("its file system, {kind}, reports no storage of its own"))
         } else {
-            Fate::Copied
+            MountHandling::Copied
         }
     }
 
@@ -96,9 +96,9 @@ mod tests {
             ("/devices", "virtiofs", "calls"),
             ("/tmp", "tmpfs", "tmpfs"),
         ] {
-            assert_eq!(mount(folder, kind, source).fate(), Fate::Copied, "{folder}");
+            assert_eq!(mount(folder, kind, source).handling(), MountHandling::Copied, "{folder}");
         }
-        assert_eq!(mount("/proc/meminfo", "fuse.lxcfs", "lxcfs").fate(), Fate::Kernel);
+        assert_eq!(mount("/proc/meminfo", "fuse.lxcfs", "lxcfs").handling(), MountHandling::Kernel);
         let without_blocks = Mount { has_no_blocks: true, ..mount("/srv/jail/proc", "proc", "proc") };
         for named in [
             mount("/nas", "nfs4", "nas:/"),
@@ -107,7 +107,7 @@ mod tests {
             mount("/run/media/disk", "ext4", "/dev/sdb1"),
             without_blocks,
         ] {
-            assert!(matches!(named.fate(), Fate::Named(_)), "{named:?}");
+            assert!(matches!(named.handling(), MountHandling::Named(_)), "{named:?}");
         }
         assert_eq!(mount(r"/a\040b", "xfs", "/dev/sdb").folder, "/a b");
     }

@@ -50,7 +50,7 @@ const TAR_SCRIPT: &str = "cd / && exec tar --create --file=- --format=posix --nu
 pub(super) struct OldMachine(String);
 
 /// How a script has ended.
-struct Ending {
+struct ScriptExit {
     code: Option<i32>,
     errors: String,
 }
@@ -103,7 +103,7 @@ impl OldMachine {
         input: Vec<u8>,
         max_pause: Duration,
         read: impl FnOnce(&mut Output) -> io::Result<()>,
-    ) -> io::Result<Ending> {
+    ) -> io::Result<ScriptExit> {
         let mut child = self.spawn(script)?;
         let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
         let ((mut feed, pipe), mut errors) = pipes.ok_or(io::ErrorKind::NotConnected)?;
@@ -122,7 +122,7 @@ impl OldMachine {
         let code = child.wait()?.code();
         result?;
         let errors = said.recv_timeout(ERRORS_WAIT).map_err(|_| io::Error::other("ssh does not end"))?;
-        Ok(Ending { code, errors })
+        Ok(ScriptExit { code, errors })
     }
 
     fn text(&self, script: &str, max_pause: Duration) -> io::Result<String> {
@@ -189,7 +189,7 @@ impl OldMachine {
         };
         let ending = self.run(&selection.script(), Vec::new(), MAX_PAUSE, read).map_err(failed)?;
         let mut denied = Vec::new();
-        ending.check_but(|line| selection.explains(line, &mut denied)).map_err(failed)?;
+        ending.check_except(|line| selection.explains(line, &mut denied)).map_err(failed)?;
         Files::parse(&bytes, selection, denied).map_err(|start| {
             anyhow!("{} has sent '{}' in place of a list of files", self.name(), plain(&start)).into()
         })
@@ -218,14 +218,14 @@ fn read_at_most(output: &mut Output, limit: u64, bytes: &mut Vec<u8>) -> io::Res
     Ok(())
 }
 
-impl Ending {
+impl ScriptExit {
     fn check(&self) -> io::Result<()> {
-        self.check_but(|_| false)
+        self.check_except(|_| false)
     }
 
     /// Fails unless the script has done its work. `tar` and `find` also exit with 1 if a file
     /// changes or goes meanwhile, and `tar` exits with 0 although it could not read one.
-    fn check_but(&self, mut is_explained: impl FnMut(&str) -> bool) -> io::Result<()> {
+    fn check_except(&self, mut is_explained: impl FnMut(&str) -> bool) -> io::Result<()> {
         let is_of_tool = |line: &&str| line.starts_with("tar: ") || line.starts_with("find: ");
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
         let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
@@ -261,7 +261,7 @@ mod tests {
     }
 
     fn fault(code: i32, errors: &str) -> Option<String> {
-        let ending = Ending { code: Some(code), errors: errors.to_owned() };
+        let ending = ScriptExit { code: Some(code), errors: errors.to_owned() };
         ending.check().err().map(|error| error.to_string())
     }
 }

@@ -21,7 +21,7 @@ use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
 use super::survey::{Survey, removals_text};
-use super::{Former, Import, placement};
+use super::{OldMachineDefaults, Import, placement};
 use crate::client::escaped;
 use crate::print::{counted, plain};
 use crate::progress::{Counted, clear_status_line};
@@ -147,7 +147,7 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
         survey.add_changes(&changes, bytes, old.measure_rate());
         pass = changes.pass;
     }
-    let former = Former {
+    let former = OldMachineDefaults {
         address: former_address.map(|address| address.to_string()),
         mac: facts.mac.filter(|_| former_address.is_some()).map(|mac| mac.to_string()),
         memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),

@@ -58,7 +58,7 @@ pub(super) fn run(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<
     let switch = Switch { host, vps, source };
     switch.bring_changes(None)?;
     listen_for_signals()?;
-    switch.tell_way_out();
+    switch.print_recovery_advice();
     let guard = switch.last_pass().map_err(|why| switch.await_return(&why))?;
     if arguments.no_start {
         guard.switch_off().map_err(|why| anyhow!("{}: {why}; see whether it serves", switch.old()))?;
@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Import, vps: &Vps, source: &Source<'_>) -> Result<
     let passed = handed_over.map_err(|why| format!("{}: {why}", switch.old()));
     match passed.and_then(|_| switch.try_server(boot_limit)) {
         Ok(()) => switch.end_old_machine(is_reachable),
-        Err(why) => Err(switch.turn_back(&why, is_reachable)),
+        Err(why) => Err(switch.roll_back(&why, is_reachable)),
     }
 }
 
@@ -83,7 +83,7 @@ pub(super) fn resume(arguments: &Import, vps: &Vps, old: &OldMachine) -> Result<
     let boot_limit = is_checked(vps).then_some(MOST_BOOT_TIME);
     judge(host, vps, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
     let is_told =
-        placement::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && ring(host, vps, address));
+        placement::addresses_of(vps).into_iter().any(|address| address.is_ipv4() && signal_switch_off(host, vps, address));
     if !is_told && old.order("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
@@ -149,7 +149,7 @@ impl Switch<'_> {
     }
 
     /// Says in advance what helps if this command is killed.
-    fn tell_way_out(&self) {
+    fn print_recovery_advice(&self) {
         let old = self.old();
         let name = self.name();
         let then = match shared_address(&self.source.facts, self.vps) {
@@ -216,7 +216,7 @@ impl Switch<'_> {
             return self.await_silence();
         }
         let address = shared_address(&self.source.facts, self.vps);
-        if address.is_some_and(|address| ring(self.host, self.vps, address)) {
+        if address.is_some_and(|address| signal_switch_off(self.host, self.vps, address)) {
             say(&format!("{old} was told to switch off, and answers no more; keep it off"));
             return Ok(());
         }
@@ -240,7 +240,7 @@ impl Switch<'_> {
     }
 
     /// Stops the server, upon which the old machine returns.
-    fn turn_back(&self, why: &str, is_reachable: bool) -> Failure {
+    fn roll_back(&self, why: &str, is_reachable: bool) -> Failure {
         let name = self.name();
         say(&format!("{why}; so {name} stops, and {} returns", self.old()));
         let form = PostVpsStop { grace_seconds: Some(GRACE_SECONDS), ..PostVpsStop::default() };
@@ -310,8 +310,8 @@ fn judge(host: &Host, vps: &Vps, mut trial: Trial) -> Result<(), String> {
 }
 
 /// Has the server tell the guard to switch off. Returns whether the machine was seen to do so.
-fn ring(host: &Host, vps: &Vps, address: IpAddr) -> bool {
-    exec::run_script(host, &vps.name, &Secrets::of(vps).bell_script(address)).is_ok()
+fn signal_switch_off(host: &Host, vps: &Vps, address: IpAddr) -> bool {
+    exec::run_script(host, &vps.name, &Secrets::of(vps).switch_off_script(address)).is_ok()
 }
 
 /// From here on the first signal turns the switch back, and only a second one ends the command.
