@@ -26,7 +26,7 @@ mod replay;
 mod serve;
 mod support;
 #[cfg(test)]
-mod taught;
+mod manual_examples;
 mod vocabulary;
 #[cfg(test)]
 mod walk;
@@ -236,7 +236,7 @@ enum Command {
     Completions(completion::Script),
     /// Propose the next word of a command line, for that script
     #[command(hide = true)]
-    Complete(completion::Typed),
+    Complete(completion::CompleteArguments),
     /// Write the manual pages of these commands
     Manual(manual::Manual),
 }
@@ -304,7 +304,7 @@ fn parse() -> Result<Command, Failure> {
     let matches = program.get_matches_from(name.into_iter().chain(ordered));
     output::begin(options::chosen_format(&matches));
     if options::is_confirmed(&matches) {
-        cli::ask::confirm_harm();
+        cli::requests::confirm_harm();
     }
     Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command)
 }

@@ -5,10 +5,10 @@ use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use log_format::event::Privilege;
 
-use super::ask::Received;
+use super::requests::Received;
 use super::client::escaped;
 use super::print::plain;
-use super::{Failure, Format, Host, ask, output, token};
+use super::{Failure, Format, Host, requests, output, token};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -41,7 +41,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     if let Some(id) = token_id {
         path.push_str(&format!("&token={}", token::id_of(id)?));
     }
-    let explained: Received<AccessExplained> = ask::get(host, &path)?;
+    let explained: Received<AccessExplained> = requests::get(host, &path)?;
     if *format == Format::Json {
         output::document(&explained);
         return Ok(());

@@ -10,10 +10,10 @@ use clap::Args;
 use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
 use serde::Serialize;
 
-use super::compute::own_protection::Within;
+use super::compute::customer_protection::CustomerScope;
 use super::print::{blocked_part, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, ask, output};
+use super::{Failure, Format, Host, requests, output};
 
 #[derive(Args)]
 pub struct Block {
@@ -43,7 +43,7 @@ pub struct Unblock {
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     allow_for: Option<u64>,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -57,7 +57,7 @@ pub struct List {
     #[arg(long, default_value = "text")]
     format: Format,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -111,8 +111,8 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
     };
     let items: Vec<PostBlock> = addresses.iter().map(item).collect();
     match items.as_slice() {
-        [item] => _ = ask::send::<Blocked>(host, "POST", "/blocks", item)?,
-        _ => _ = ask::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?,
+        [item] => _ = requests::send::<Blocked>(host, "POST", "/blocks", item)?,
+        _ => _ = requests::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?,
     }
     for address in addresses {
         // The sentence also says how long, and whether this host drops at all. The block holds even
@@ -139,7 +139,7 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
     }
     let allow = allow_for.map(|seconds| format!("?allow_seconds={seconds}")).unwrap_or_default();
     for address in addresses {
-        ask::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
+        requests::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
         say_released(*address, host);
     }
     Ok(())
@@ -148,7 +148,7 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
 /// Unblocks several addresses in one entry of the log.
 fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let body = PostUnblocked { addresses: addresses.iter().map(IpAddr::to_string).collect() };
-    let Unblocked { log_index, missing } = ask::send(host, "POST", "/blocks/remove", &body)?;
+    let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
         match log_index.filter(|_| !missing.contains(&address.to_string())) {
             Some(_) => say_released(*address, host),
@@ -166,7 +166,7 @@ fn say_released(address: IpAddr, host: &Host) {
 
 /// An address in the command's result.
 #[derive(Serialize)]
-struct Decided<'a> {
+struct AddressResult<'a> {
     address: IpAddr,
     decision: Option<&'a Decision>,
     sentence: Option<&'a str>,
@@ -174,10 +174,10 @@ struct Decided<'a> {
 
 /// What holds for an address now, which also goes into the result; `None` if it cannot be read.
 fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
-    let explained: Option<Explanation> = ask::get(host, &format!("/ip/{address}")).ok();
+    let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
     let (decision, sentence) =
         explained.as_ref().map(|read| (&read.decision, read.sentence.as_str())).unzip();
-    output::push("addresses", &Decided { address, decision, sentence });
+    output::push("addresses", &AddressResult { address, decision, sentence });
     explained
 }
 

@@ -9,7 +9,7 @@ use super::address::seconds;
 use super::client::{escaped, named};
 use super::print::{or_never, plain};
 use super::table::all_pages;
-use super::{Failure, Format, Host, Received, ask, output};
+use super::{Failure, Format, Host, Received, requests, output};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -63,15 +63,15 @@ pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), F
         None => return list(host, *all, *format),
         Some(Command::Silence { id, length, host }) => {
             let silence = PutSilence { seconds: u32::try_from(*length).unwrap_or(u32::MAX) };
-            ask::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
+            requests::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
             println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
         }
         Some(Command::Dismiss { id, host }) => {
-            ask::send_empty::<IgnoredAny>(host, "POST", &format!("/alerts/{}/dismissal", escaped(id)))?;
+            requests::send_empty::<IgnoredAny>(host, "POST", &format!("/alerts/{}/dismissal", escaped(id)))?;
             println!("dismissed the alert {id}; it comes back if the failure is seen again");
         }
         Some(Command::Unsilence { id, host }) => {
-            ask::send_empty::<IgnoredAny>(host, "DELETE", &path(id))?;
+            requests::send_empty::<IgnoredAny>(host, "DELETE", &path(id))?;
             println!("the alert {id} is not silenced");
         }
     }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use api_types::protection::Attack;
 use clap::Args;
 
-use super::ask::Received;
+use super::requests::Received;
 use super::client::escaped;
-use super::compute::own_protection::Within;
+use super::compute::customer_protection::CustomerScope;
 use super::print::{counted, or_dash, or_never, plain};
 use super::table::{Table, each_item};
 use super::when::{Period, exact};
@@ -47,7 +47,7 @@ pub(crate) struct Search {
     #[command(flatten)]
     period: Period,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
 }
 
 impl Search {

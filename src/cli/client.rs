@@ -157,7 +157,7 @@ impl Client {
     pub async fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Answer, ClientError> {
         let request = self.request(method, path, body)?;
         let length = hyper::body::Body::size_hint(request.body()).lower();
-        match converse(self.open(None).await?, request).await {
+        match send_request(self.open(None).await?, request).await {
             Err(ClientError::Http(_)) if USUAL_BODY < length => Err(ClientError::TooLong(length)),
             answer => answer,
         }
@@ -174,7 +174,7 @@ impl Client {
         let tag = hyper::http::HeaderValue::from_str(&format!("\"{version}\""))
             .map_err(hyper::http::Error::from)?;
         request.headers_mut().insert(hyper::header::IF_MATCH, tag);
-        converse(self.open(None).await?, request).await
+        send_request(self.open(None).await?, request).await
     }
 
     /// Uploads a file.
@@ -183,7 +183,7 @@ impl Client {
         let kind = hyper::http::HeaderValue::from_str(kind).map_err(hyper::http::Error::from)?;
         request.headers_mut().insert(hyper::header::CONTENT_TYPE, kind);
         *request.body_mut() = Full::new(Bytes::from(file));
-        converse(self.open(None).await?, request).await
+        send_request(self.open(None).await?, request).await
     }
 
     /// Streams a successful answer of any length to `out`. An error is returned as an answer.
@@ -257,7 +257,7 @@ impl Pages {
     }
 }
 
-async fn converse(stream: Box<dyn Stream>, request: Request<Full<Bytes>>) -> Result<Answer, ClientError> {
+async fn send_request(stream: Box<dyn Stream>, request: Request<Full<Bytes>>) -> Result<Answer, ClientError> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let driver = tokio::spawn(connection);
     let answer = exchange(&mut sender, request).await;

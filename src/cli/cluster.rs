@@ -24,7 +24,7 @@ pub use self::membership::enrol;
 pub(crate) use self::membership::{MAX_INVITED, invite};
 use super::print::{or_dash, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, Received, ask, output, selftest};
+use super::{Failure, Format, Host, Received, requests, output, selftest};
 
 const HOSTS: Table<cluster::Host, 9> = Table {
     headings: ["ID", "HOST", "ROLE", "STATUS", "APPLIED", "ENFORCED", "CLOCK", "FIREWALL", "SENSOR"],
@@ -147,7 +147,7 @@ fn named_address(text: &str) -> Result<(String, SocketAddr), String> {
 
 fn status(arguments: &Status) -> Result<(), Failure> {
     let path = if arguments.state_hash { "/cluster?state_hash=true" } else { "/cluster" };
-    let cluster: Received<Cluster> = ask::get(&arguments.host, path)?;
+    let cluster: Received<Cluster> = requests::get(&arguments.host, path)?;
     if arguments.format == Format::Json {
         output::document(&cluster);
     } else {

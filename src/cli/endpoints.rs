@@ -7,7 +7,7 @@ use ipnet::IpNet;
 
 use super::lists::network;
 use super::table::Table;
-use super::{Failure, Format, Host, ask};
+use super::{Failure, Format, Host, requests};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -65,12 +65,12 @@ pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure
         None => show(list),
         Some(Command::Set(Set { network, name, customer, host })) => {
             let body = PutEndpoint { name: name.clone(), customer: customer.clone() };
-            ask::send::<Written>(host, "PUT", &path(network), &body)?;
+            requests::send::<Written>(host, "PUT", &path(network), &body)?;
             println!("{network} is named {name}");
             Ok(())
         }
         Some(Command::Remove(Remove { network, host })) => {
-            ask::send_empty::<Written>(host, "DELETE", &path(network))?;
+            requests::send_empty::<Written>(host, "DELETE", &path(network))?;
             println!("{network} has no name any more");
             Ok(())
         }

@@ -5,10 +5,10 @@ use api_types::protection::{Feed, FeedFailure, FeedFile, PostFeed};
 use clap::{Args, Subcommand};
 
 use super::address::seconds;
-use super::ask::Received;
+use super::requests::Received;
 use super::print::{self, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, ask};
+use super::{Failure, Format, Host, requests};
 
 const TABLE: Table<Feed, 4> = Table {
     headings: ["FEED", "MODE", "LAST FILE", "URL"],
@@ -78,7 +78,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => list(arguments),
         Command::Show(Named { name, host }) => {
             let feed =
-                TABLE.print_named(ask::get::<api_types::List<_>>(host, "/feeds")?.items, "feeds", name)?;
+                TABLE.print_named(requests::get::<api_types::List<_>>(host, "/feeds")?.items, "feeds", name)?;
             failure(&feed).iter().for_each(|line| println!("{line}"));
             Ok(())
         }
@@ -89,18 +89,18 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 lasts_seconds: *lasts,
                 mode: mode.as_deref().map(Into::into),
             };
-            ask::send::<Written>(host, "POST", "/feeds", &body)?;
+            requests::send::<Written>(host, "POST", "/feeds", &body)?;
             println!("subscribed to {name}, fetching it now");
             println!("`palisade feeds list` shows the result");
             Ok(())
         }
         Command::Remove(Named { name, host }) => {
-            ask::send_empty::<Written>(host, "DELETE", &path(name))?;
+            requests::send_empty::<Written>(host, "DELETE", &path(name))?;
             println!("unsubscribed from {name}");
             Ok(())
         }
         Command::Refresh(Named { name, host }) => {
-            ask::send_empty::<Written>(host, "POST", &format!("{}/refresh", path(name)))?;
+            requests::send_empty::<Written>(host, "POST", &format!("{}/refresh", path(name)))?;
             println!("fetching {name} now");
             Ok(())
         }
@@ -114,7 +114,7 @@ fn path(name: &str) -> String {
 }
 
 fn list(List { format, host }: &List) -> Result<(), Failure> {
-    let feeds = ask::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
+    let feeds = requests::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
     TABLE.print(&feeds, *format);
     if *format == Format::Text {
         feeds.iter().filter_map(|feed| failure(feed)).for_each(|line| println!("{line}"));

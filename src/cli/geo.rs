@@ -11,8 +11,8 @@ use api_types::{List, Time};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 
-use super::ask::Received;
-use super::{Failure, Format, Host, ask, block_on, output};
+use super::requests::Received;
+use super::{Failure, Format, Host, requests, block_on, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -70,13 +70,13 @@ struct HostDatabase {
 }
 
 fn status(Status { format, host }: &Status) -> Result<(), Failure> {
-    let geo: Received<Geo> = ask::get(host, "/geo")?;
+    let geo: Received<Geo> = requests::get(host, "/geo")?;
     if *format == Format::Json {
-        let hosts = ask::get::<List<HostDatabase>>(host, "/hosts")?.items;
+        let hosts = requests::get::<List<HostDatabase>>(host, "/hosts")?.items;
         output::document(&Databases { cluster: geo, hosts });
         return Ok(());
     }
-    let hosts: List<cluster::Host> = ask::get(host, "/hosts")?;
+    let hosts: List<cluster::Host> = requests::get(host, "/hosts")?;
     match &geo.database {
         Some(GeoDatabase { digest, built_at, by, .. }) => {
             println!("cluster: {}, chosen by {by}", described(digest, built_at))
@@ -94,11 +94,11 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
 fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
     let confirm = if *confirm { "?confirm=true" } else { "" };
     let answer: Result<GeoChosen, Failure> = match file {
-        None => ask::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
+        None => requests::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
         Some(path) => {
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
             let (client, path) = (host.client()?, format!("/geo/database{confirm}"));
-            ask::read_change(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
+            requests::read_change(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
         }
     };
     let answer = answer.map_err(|failure| match failure {

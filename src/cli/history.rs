@@ -14,7 +14,7 @@ use super::client::{escaped, named};
 use super::lists::network;
 use super::print::{or_never, plain};
 use super::when::{Period, exact};
-use super::{Failure, Format, Host, Received, ask, output};
+use super::{Failure, Format, Host, Received, requests, output};
 
 /// The pause between two questions of `--follow`.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
@@ -68,7 +68,7 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
     let (mut since, mut is_empty) = (period.since.map_or_else(|| "1".to_owned(), exact), true);
     let mut causes = BTreeMap::new();
     loop {
-        let page: Page = ask::get(host, &format!("{path}&since={since}"))?;
+        let page: Page = requests::get(host, &format!("{path}&since={since}"))?;
         for entry in &page.items {
             if *format == Format::Json {
                 output::item(entry);
@@ -98,7 +98,7 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
     }
     if let Some(address) = single {
         // A feed or a country blocks without an event about the address.
-        let explanation: Explanation = ask::get(host, &format!("/ip/{address}"))?;
+        let explanation: Explanation = requests::get(host, &format!("/ip/{address}"))?;
         println!("Now: {}", plain(&explanation.sentence));
     }
     Ok(())
@@ -113,7 +113,7 @@ fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -
     let starts_task = entry.events.iter().any(|event| event.kind == "JobStarted");
     let Some(cause) = entry.caused_by.filter(|_| starts_task) else { return Ok(()) };
     if !causes.contains_key(&cause) {
-        let page: Page = ask::get(host, &format!("/log?since={cause}&until={cause}"))?;
+        let page: Page = requests::get(host, &format!("/log?since={cause}&until={cause}"))?;
         let sentence =
             page.items.first().and_then(|entry| Some(with_author(&entry.events.first()?.sentence, entry)));
         if MAX_CAUSES <= causes.len() {

@@ -10,7 +10,7 @@ pub mod print;
 pub mod access;
 pub mod address;
 pub mod alerts;
-pub mod ask;
+pub mod requests;
 pub mod attacks;
 pub mod check;
 pub mod client;
@@ -44,7 +44,7 @@ pub mod top;
 pub mod user;
 pub mod when;
 
-pub use self::ask::{Received, block_on, checked};
+pub use self::requests::{Received, block_on, checked};
 pub use self::client::{Answer, Client, ClientError};
 pub use self::failure::Failure;
 pub use self::host::Host;

@@ -16,7 +16,7 @@ use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
 use serde::Deserialize;
 
 use super::print::{or_never, plain};
-use super::{Failure, Format, Host, Received, ask, block_on, output};
+use super::{Failure, Format, Host, Received, requests, block_on, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -66,7 +66,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(arguments) => show(arguments),
         Command::Issue(arguments) => issue::run(arguments),
         Command::Remove(Remove { host }) => {
-            ask::send_empty::<Written>(host, "DELETE", "/license")?;
+            requests::send_empty::<Written>(host, "DELETE", "/license")?;
             println!("removed the licence; the cluster has no host limit");
             Ok(())
         }
@@ -76,8 +76,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
     let (key, force) = (key.clone(), *force);
     let (method, path, body) = match file {
-        Some(path) => ("PUT", "/license", ask::request(&PutLicense { file: read(path)?, key, force })?),
-        None => ("POST", "/license/fetch", ask::request(&FetchLicense { key, force })?),
+        Some(path) => ("PUT", "/license", requests::request(&PutLicense { file: read(path)?, key, force })?),
+        None => ("POST", "/license/fetch", requests::request(&FetchLicense { key, force })?),
     };
     let answer = block_on(host.client()?.ask(method, path, Some(&body)))?;
     if let Ok(Problem { code: ProblemCode::LicenseNotFetched, detail, .. }) =
@@ -85,7 +85,7 @@ pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure>
     {
         return Err(anyhow!("nothing was changed: {}", plain(&detail)).into());
     }
-    let answer: LicenseApplied = ask::read_change(answer)?;
+    let answer: LicenseApplied = requests::read_change(answer)?;
     applied_lines(&answer).iter().for_each(|line| println!("{line}"));
     warnings(&answer.licensing).iter().for_each(|warning| eprintln!("warning: {warning}"));
     Ok(())
@@ -116,7 +116,7 @@ fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let answer: Received<Licensing> = ask::get(host, "/license")?;
+    let answer: Received<Licensing> = requests::get(host, "/license")?;
     if *format == Format::Json {
         output::document(&answer);
     } else if let Some(license) = &answer.license {

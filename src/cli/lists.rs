@@ -17,10 +17,10 @@ use log_format::event::{AddressList, Text};
 use projections::decide::MAX_BATCH;
 
 use super::address::seconds;
-use super::compute::own_protection::Within;
+use super::compute::customer_protection::CustomerScope;
 use super::print::{Output, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, ask, block_on, checked};
+use super::{Failure, Format, Host, requests, block_on, checked};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -48,7 +48,7 @@ struct Add {
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -80,7 +80,7 @@ struct Remove {
     #[arg(long)]
     confirm: bool,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -91,7 +91,7 @@ struct List {
     #[arg(long, default_value = "text")]
     format: Format,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -174,7 +174,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
     let item =
         |network: &IpNet| PostItem { network: network.to_string(), seconds: *duration, note: note.clone() };
     let body = PostListed { items: networks.iter().map(item).collect(), confirm: *confirm };
-    ask::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
+    requests::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
     if Text::MAX_NOTE < note.chars().count() {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
@@ -193,7 +193,7 @@ fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
     for some in networks.chunks(MAX_BATCH) {
         let items = some.iter().map(|network| PostRemovedItem { network: network.to_string() }).collect();
         let body = PostRemoved { items, confirm: *confirm };
-        ask::send::<Written>(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
+        requests::send::<Written>(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
         for network in some {
             println!("{network} is removed from the {}list", list.name());
         }
@@ -220,7 +220,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     let set = set.as_ref().map(|set| format!("&set={}", crate::client::escaped(set))).unwrap_or_default();
     let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
     let (bytes, client) = (read(file)?, host.client()?);
-    let answer: Imported = ask::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+    let answer: Imported = requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
     let has_entries = 0 < answer.new + answer.changed + answer.unchanged;
     if answer.form.is_none() && !has_entries {
         let reason = answer.left_out.first().map(|line| line.reason.as_str()).unwrap_or_default();

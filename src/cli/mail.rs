@@ -16,7 +16,7 @@ use serde::de::IgnoredAny;
 use super::client::{escaped, named};
 use super::print::{or_dash, or_never, plain};
 use super::table::{Table, all_pages};
-use super::{Failure, Format, Host, Received, ask, output, secret};
+use super::{Failure, Format, Host, Received, requests, output, secret};
 
 /// Bytes that are read of a file with a secret: more than the host takes.
 const LONGEST_SECRET_FILE: u64 = 16_384;
@@ -151,12 +151,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set_mail_server(arguments)?,
         Command::Show { host } => show_mail_server(host)?,
         Command::Remove { host } => {
-            ask::send_empty::<Written>(host, "DELETE", "/mail/server")?;
+            requests::send_empty::<Written>(host, "DELETE", "/mail/server")?;
             println!("no mail server");
         }
         Command::Test { to, example, host } => {
             let test = PostMailTest { to: to.clone(), example: example.clone() };
-            print_delivery_test(&ask::send(host, "POST", "/mail/test", &test)?)?;
+            print_delivery_test(&requests::send(host, "POST", "/mail/test", &test)?)?;
         }
         Command::Queue { all, format, host } => {
             let mut messages: Vec<Received<OutboxMessage>> = all_pages(host, "/outbox", "")?;
@@ -164,14 +164,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             QUEUE_TABLE.print(&messages, *format);
         }
         Command::Retry { host } => {
-            ask::send_empty::<IgnoredAny>(host, "POST", "/outbox/retry")?;
+            requests::send_empty::<IgnoredAny>(host, "POST", "/outbox/retry")?;
             println!(
                 "all waiting and failed messages are tried now; `palisade mail queue` shows how it goes"
             );
         }
         Command::Preview { what, html, host } => {
             let letter: Received<Letter> =
-                ask::get(host, &format!("{}/{}", preview_base_path(what), escaped(what)))?;
+                requests::get(host, &format!("{}/{}", preview_base_path(what), escaped(what)))?;
             if output::is_json() {
                 output::indented(&letter);
                 return Ok(());
@@ -217,7 +217,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
             token_url: set.token_url.clone(),
         }),
     };
-    ask::send::<Written>(host, "PUT", "/mail/server", &body)?;
+    requests::send::<Written>(host, "PUT", "/mail/server", &body)?;
     println!("mail server: {}, port {port}, encryption {encryption}", plain(name));
     eprintln!(
         "Try it with `palisade mail test`; `palisade notifications set --recipients ADDRESS` says where mail goes."
@@ -236,7 +236,7 @@ fn read_secret_file(path: &Path) -> Result<String, Failure> {
 }
 
 fn show_mail_server(host: &Host) -> Result<(), Failure> {
-    let answer: Received<MailSettings> = ask::get(host, "/mail/server")?;
+    let answer: Received<MailSettings> = requests::get(host, "/mail/server")?;
     if output::is_json() {
         output::indented(&answer);
         return Ok(());

@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use super::client::{escaped, named};
 use super::print::plain;
 use super::table::joined;
-use super::{Failure, Format, Host, Received, ask, output};
+use super::{Failure, Format, Host, Received, requests, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -79,7 +79,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set(arguments),
         Command::Show { format: Format::Text, host } => show(host),
         Command::Show { format: Format::Json, host } => {
-            output::document(&ask::get::<Received<Notifications>>(host, "/notifications")?);
+            output::document(&requests::get::<Received<Notifications>>(host, "/notifications")?);
             Ok(())
         }
         Command::Choose(arguments) => choose(arguments),
@@ -107,12 +107,12 @@ fn set(
         let advice = "say what to change, as in --recipients noc@example.net; --help lists the options";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    ask::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
+    requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
     show(host)
 }
 
 fn show(host: &Host) -> Result<(), Failure> {
-    let set: Received<Notifications> = ask::get(host, "/notifications")?;
+    let set: Received<Notifications> = requests::get(host, "/notifications")?;
     output::merge(&set);
     let daily = if set.daily_summary { &set.daily_at } else { "off" };
     let console = if set.console_url.is_empty() { "auto" } else { &set.console_url };
@@ -133,7 +133,7 @@ fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<
     let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
     let path = format!("{owner}/notifications");
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
-        let _: IgnoredAny = ask::edit(host, &path, ("PUT", &path), |before: MailChoiceShown| {
+        let _: IgnoredAny = requests::edit(host, &path, ("PUT", &path), |before: MailChoiceShown| {
             Ok(MailChoice {
                 alerts: is_on(*alerts),
                 each_attack: is_on(*each_attack).unwrap_or(before.each_attack),
@@ -141,7 +141,7 @@ fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<
             })
         })?;
     }
-    let choice: Received<MailChoiceShown> = ask::get(host, &path)?;
+    let choice: Received<MailChoiceShown> = requests::get(host, &path)?;
     output::merge(&choice);
     for (name, is_wanted, is_sent) in [
         ("each attack", choice.each_attack, choice.cluster_sends.each_attack),

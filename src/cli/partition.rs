@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 
 use super::client::named;
 use super::compute::customers::{self, Description};
-use super::compute::own_protection::{Countries, Partition};
+use super::compute::customer_protection::{Countries, Partition};
 use super::compute::quotas::{self, Quotas};
 use super::compute::{customer_list, deleted};
 use super::{Failure, Format, Host};

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use super::address::address;
 use super::print::or_never;
 use super::table::{Table, all_pages};
-use super::{Failure, Format, Host, ask};
+use super::{Failure, Format, Host, requests};
 
 const TABLE: Table<Standing, 5> = Table {
     headings: ["SOURCE", "TELEPHONE SYSTEM", "LAST SEEN", "UNTIL", "WHY"],
@@ -54,7 +54,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
-            ask::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
+            requests::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
             println!("{address} is an unknown source now, and cannot become a business partner for 30 days");
             Ok(())
         }

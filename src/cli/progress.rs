@@ -131,14 +131,14 @@ pub fn clear_status_line() {
 }
 
 /// A writer that shows how much has passed through it.
-pub struct Counted<W> {
+pub struct ProgressWriter<W> {
     inner: W,
     what: &'static str,
     extent: Extent,
     progress: Progress,
 }
 
-impl<W> Counted<W> {
+impl<W> ProgressWriter<W> {
     pub fn new(inner: W, what: &'static str, total: Option<u64>) -> Self {
         Self { inner, what, extent: Extent { done: 0, total }, progress: Progress::new(Unit::Bytes) }
     }
@@ -148,7 +148,7 @@ impl<W> Counted<W> {
     }
 }
 
-impl<W: Write> Write for Counted<W> {
+impl<W: Write> Write for ProgressWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = self.inner.write(bytes)?;
         self.extent.done += written as u64;

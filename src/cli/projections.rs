@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use super::print::or_dash;
 use super::progress::{Extent, Progress, Unit};
 use super::table::Table;
-use super::{Failure, Format, Host, Received, ask};
+use super::{Failure, Format, Host, Received, requests};
 
 /// How often the progress of a rebuild is read.
 const POLL_EVERY: Duration = Duration::from_millis(200);
@@ -21,13 +21,13 @@ const TABLE: Table<Projection, 6> =
 #[derive(Subcommand)]
 pub enum Command {
     /// List the projections, which are the parts of a host's state: progress, last checkpoint, hash
-    List(Which),
+    List(ProjectionArguments),
     /// Rebuild the projections from the log, compare old and new, and switch to the new ones
-    Rebuild(Which),
+    Rebuild(ProjectionArguments),
 }
 
 #[derive(Args)]
-pub struct Which {
+pub struct ProjectionArguments {
     /// Output format
     #[arg(long, default_value = "text")]
     format: Format,
@@ -45,8 +45,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-fn rebuild(which: &Which) -> Result<(), Failure> {
-    let Rebuilding { number } = ask::send_empty(&which.host, "POST", "/projections/rebuild")?;
+fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
+    let Rebuilding { number } = requests::send_empty(&which.host, "POST", "/projections/rebuild")?;
     // Nothing is ever sent: the receiver only waits, because sleeping is banned.
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
     let mut progress = Progress::new(Unit::Entries);
@@ -88,7 +88,7 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
 }
 
 fn items(host: &Host) -> Result<Vec<Received<Projection>>, Failure> {
-    Ok(ask::get::<List<_>>(host, "/projections")?.items)
+    Ok(requests::get::<List<_>>(host, "/projections")?.items)
 }
 
 fn row(item: &Projection) -> [String; 6] {

@@ -5,10 +5,10 @@ use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
 
 use super::access::privileges;
-use super::ask::Received;
+use super::requests::Received;
 use super::client::{escaped, named};
 use super::table::{Table, joined};
-use super::{Failure, Format, Host, ask, output};
+use super::{Failure, Format, Host, requests, output};
 
 const TABLE: Table<Role, 6> = Table {
     headings: ["ROLE", "KIND", "CUSTOMER", "USERS", "SECOND FACTOR", "PRIVILEGES"],
@@ -70,9 +70,9 @@ pub struct Named {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::List { format, host } => TABLE.print(&ask::get::<List<_>>(host, "/roles")?.items, *format),
+        Command::List { format, host } => TABLE.print(&requests::get::<List<_>>(host, "/roles")?.items, *format),
         Command::Show { role: Named { name, host }, format } => {
-            let role: Received<Role> = ask::get(host, &format!("/roles/{}", escaped(name)))?;
+            let role: Received<Role> = requests::get(host, &format!("/roles/{}", escaped(name)))?;
             match format {
                 Format::Json => output::document(&role),
                 Format::Text => {
@@ -89,11 +89,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 privileges: privileges.iter().cloned().map(Privilege).collect(),
                 needs_second_factor: *require_second_factor,
             };
-            ask::send::<Written>(host, "POST", "/roles", &body)?;
+            requests::send::<Written>(host, "POST", "/roles", &body)?;
             println!("added role {name}");
         }
         Command::Remove(Named { name, host }) => {
-            ask::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
+            requests::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
             println!("removed role {name}");
         }
     }

@@ -9,7 +9,7 @@ use clap::Args;
 use log_format::time::Timestamp;
 use projections::read::moment;
 
-use super::ask::{self, Received};
+use super::requests::{self, Received};
 use super::{Client, Failure, Format, Host, block_on, checked, output};
 
 /// How often the progress of a test is read.
@@ -45,15 +45,15 @@ pub fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure
 async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>, Failure> {
     let host = match host {
         None => None,
-        Some(wanted) => Some(id_of(wanted, &ask::read(client.ask("GET", "/cluster", None).await?)?)?),
+        Some(wanted) => Some(id_of(wanted, &requests::read(client.ask("GET", "/cluster", None).await?)?)?),
     };
-    let body = ask::request(&PostSelfTest { host: host.clone() })?;
+    let body = requests::request(&PostSelfTest { host: host.clone() })?;
     checked(client.ask("POST", "/selftest", Some(&body)).await?)?;
     let path = host.map_or_else(|| "/selftest".to_owned(), |host| format!("/selftest?host={host}"));
     let mut every = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
         every.tick().await;
-        let test: Received<SelfTest> = ask::read(client.ask("GET", &path, None).await?)?;
+        let test: Received<SelfTest> = requests::read(client.ask("GET", &path, None).await?)?;
         if !test.running {
             return Ok(test);
         }

@@ -12,8 +12,8 @@ use projections::decide::Preset;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use super::ask::Received;
-use super::{Failure, Format, Host, ask, endpoints, output};
+use super::requests::Received;
+use super::{Failure, Format, Host, requests, endpoints, output};
 
 const PATH: &str = "/settings/firewall";
 
@@ -174,7 +174,7 @@ fn confirm(host: &Host) -> Result<(), Failure> {
         println!("no change is on trial");
         return Ok(());
     }
-    let answer: SettingsChanged = ask::send_empty(host, "POST", "/settings/firewall/confirm")?;
+    let answer: SettingsChanged = requests::send_empty(host, "POST", "/settings/firewall/confirm")?;
     output::set("confirmed", &true);
     println!("the countries are confirmed (version {})", answer.version);
     Ok(())
@@ -187,7 +187,7 @@ fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> 
 
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
     let draft = |_: IgnoredAny| Ok(PutPreset { preset: preset.name().into() });
-    let answer: SettingsChanged = ask::edit(host, PATH, ("PUT", "/settings/firewall/preset"), draft)?;
+    let answer: SettingsChanged = requests::edit(host, PATH, ("PUT", "/settings/firewall/preset"), draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
@@ -200,11 +200,11 @@ fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failur
     if let Some(form) = form {
         let body =
             PutNotifications { webhook_form: Some(form.as_str().into()), ..PutNotifications::default() };
-        ask::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
+        requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
         println!("webhook form: {form}");
     }
     if *test {
-        super::mail::print_delivery_test(&ask::send_empty(host, "POST", "/webhook/test")?)
+        super::mail::print_delivery_test(&requests::send_empty(host, "POST", "/webhook/test")?)
     } else {
         Ok(())
     }
@@ -229,7 +229,7 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
 fn change(host: &Host, edit: impl FnOnce(&mut FirewallSettingsPatch), result: &str) -> Result<(), Failure> {
     let mut patch = FirewallSettingsPatch::default();
     edit(&mut patch);
-    let answer: SettingsChanged = ask::send(host, "PATCH", PATH, &patch)?;
+    let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
     println!("{result} (version {})", answer.version);
     Ok(())
 }
@@ -249,8 +249,8 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
         geo: Some(geo_patch(policy, countries)?),
         ..FirewallSettingsPatch::default()
     };
-    ask::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
-    let now: Countries = ask::get(host, PATH)?;
+    requests::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
+    let now: Countries = requests::get(host, PATH)?;
     output::merge(&now);
     println!("geo: {}", countries_of(&now.geo));
     Ok(())
@@ -291,7 +291,7 @@ pub(crate) fn countries_of(geo: &GeoProtection) -> String {
 }
 
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
-    let settings: Received<FirewallSettings> = ask::get(host, PATH)?;
+    let settings: Received<FirewallSettings> = requests::get(host, PATH)?;
     match format {
         Format::Json => output::document(&settings),
         Format::Text => text(&settings).iter().for_each(|line| println!("{line}")),
@@ -346,7 +346,7 @@ fn port_range(Ports { first, last }: &Ports) -> String {
 }
 
 fn read(host: &Host) -> Result<FirewallSettings, Failure> {
-    ask::get(host, PATH)
+    requests::get(host, PATH)
 }
 
 fn preset(text: &str) -> Result<Preset, String> {

@@ -11,7 +11,7 @@
 mod answers;
 mod arguments;
 mod bridge;
-mod dialogue;
+mod prompter;
 mod disks;
 mod first_host;
 mod home;
@@ -31,11 +31,11 @@ use serde_json::{Map, Value};
 
 pub(crate) use self::answers::Invitation;
 pub use self::arguments::Arguments;
-use self::dialogue::Dialogue;
+use self::prompter::Prompter;
 use self::identity::Identity;
 use super::finding::{Health, report};
 use super::host::USUAL_CONFIG;
-use super::{Failure, Format, Host, ask, check, cluster, output, print};
+use super::{Failure, Format, Host, requests, check, cluster, output, print};
 
 /// Exists from a new host's first file until its last line is printed.
 const UNFINISHED: &str = "/etc/palisade/setup-unfinished";
@@ -92,10 +92,10 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
             "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    let dialogue = Dialogue::of(given);
-    if dialogue == Dialogue::Piped {
+    let prompter = Prompter::of(given);
+    if prompter == Prompter::Piped {
         let staging = installation.prepare()?;
-        let identity = Identity::ask(arguments, dialogue, || Ok(None))?;
+        let identity = Identity::ask(arguments, prompter, || Ok(None))?;
         identity.write(&staging)?;
         return install(&installation, &staging);
     }
@@ -136,7 +136,7 @@ fn only_files(
 ) -> Result<(), Failure> {
     if !is_set_up(arguments, installation, outcome)? {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Dialogue::of(&arguments.given), || Ok(None))?.write(&staging)?;
+        Identity::ask(arguments, Prompter::of(&arguments.given), || Ok(None))?.write(&staging)?;
         adopt(installation, &staging, outcome)?;
     }
     let config = load(installation, outcome)?;
@@ -150,7 +150,7 @@ fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Out
     let is_new = !is_set_up(arguments, installation, outcome)?;
     if is_new {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Dialogue::of(&arguments.given), || Ok(None))?.write(&staging)?;
+        Identity::ask(arguments, Prompter::of(&arguments.given), || Ok(None))?.write(&staging)?;
         adopt(installation, &staging, outcome)?;
     }
     let (config, host) = (load(installation, outcome)?, Host::local(installation.configuration()));
@@ -165,7 +165,7 @@ fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Out
 }
 
 fn is_witness(host: &Host) -> Result<bool, Failure> {
-    Ok(ask::get::<Cluster>(host, "/cluster")?.hosts.iter().any(|row| row.this && row.witness))
+    Ok(requests::get::<Cluster>(host, "/cluster")?.hosts.iter().any(|row| row.this && row.witness))
 }
 
 fn whole_host(
@@ -173,25 +173,25 @@ fn whole_host(
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let (given, dialogue) = (&arguments.given, Dialogue::of(&arguments.given));
+    let (given, prompter) = (&arguments.given, Prompter::of(&arguments.given));
     let _alone = machine::lock()?;
     bridge::undo_unconfirmed(outcome)?;
     let mut bridge = None;
     let new = if is_set_up(arguments, installation, outcome)? {
-        bridge = bridge::choose(given, dialogue, bridge::Proposal::None)?;
+        bridge = bridge::choose(given, prompter, bridge::Proposal::None)?;
         None
     } else {
         let staging = installation.prepare()?;
-        let identity = Identity::ask(arguments, dialogue, || {
-            bridge = bridge::choose(given, dialogue, bridge::Proposal::Uplink)?;
+        let identity = Identity::ask(arguments, prompter, || {
+            bridge = bridge::choose(given, prompter, bridge::Proposal::Uplink)?;
             Ok(bridge.as_ref().map(|bridge| bridge.name().to_owned()))
         })?;
         Some((identity, staging))
     };
     // A new host is asked before anything changes. An older one may have a pool, which only it knows.
-    let disks = new.as_ref().map(|_| pool::choose(given, dialogue)).transpose()?;
+    let disks = new.as_ref().map(|_| pool::choose(given, prompter)).transpose()?;
     first_host::check(given, bridge.as_ref())?;
-    bridge.iter().try_for_each(|bridge| bridge.make(dialogue, outcome))?;
+    bridge.iter().try_for_each(|bridge| bridge.make(prompter, outcome))?;
     if let Some((identity, staging)) = new {
         machine::write(Path::new(UNFINISHED), "`palisade setup` finishes this host.\n")?;
         identity.write(&staging)?;
@@ -207,18 +207,18 @@ fn whole_host(
         return Err(Failure::Refused("this host is a witness, which has no pool".to_owned()));
     }
     let is_first = config.host == HostId::new(1);
-    let dialogue = if is_first { dialogue } else { Dialogue::Silent };
+    let prompter = if is_first { prompter } else { Prompter::Silent };
     if is_first && Path::new(UNFINISHED).exists() {
         first_host::take_time_zone(&host, outcome)?;
     }
-    home::take(given, dialogue, is_first && Path::new(UNFINISHED).exists(), &host, outcome)?;
-    first_host::Steps { given, dialogue, host: &host, outcome }.run(bridge.as_ref())?;
+    home::take(given, prompter, is_first && Path::new(UNFINISHED).exists(), &host, outcome)?;
+    first_host::Steps { given, prompter, host: &host, outcome }.run(bridge.as_ref())?;
     let console = host.client()?.console_url().to_owned();
     println!("The console of {}: {console}", config.name);
     outcome.set("console", console);
     if Path::new(UNFINISHED).exists() {
         if is_first {
-            first_host::show_way_in(&host, outcome)?;
+            first_host::print_first_sign_in(&host, outcome)?;
         }
         let invited = given.invite.unwrap_or(if is_first { USUAL_INVITED } else { 0 });
         if 0 < invited {
@@ -270,8 +270,8 @@ fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Fail
         outcome.changed(format!("started {} as host {}", config.name, config.host));
     }
     let has_caught_up = || {
-        let answer = ask::block_on(host.client()?.ask("GET", "/cluster", None))?;
-        let is_current = answer.behind.is_none() && ask::read::<Cluster>(answer)?.leader.is_some();
+        let answer = requests::block_on(host.client()?.ask("GET", "/cluster", None))?;
+        let is_current = answer.behind.is_none() && requests::read::<Cluster>(answer)?.leader.is_some();
         is_current.then_some(()).ok_or(Failure::NoLeader)
     };
     machine::retry(machine::PATIENCE, has_caught_up).inspect_err(|_| {

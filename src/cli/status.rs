@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::print::{counted, or_dash, or_never, plain};
 use super::settings::countries_of;
 use super::table::{Table, pages};
-use super::{Answer, Client, Failure, Format, Host, Received, alerts, ask, block_on, cluster, output};
+use super::{Answer, Client, Failure, Format, Host, Received, alerts, requests, block_on, cluster, output};
 
 /// Things that need attention on the screen; `jsonl` has all.
 const MAX_SHOWN: usize = 20;
@@ -34,7 +34,7 @@ pub struct Arguments {
 }
 
 /// The answers of the API that the screen is made of.
-struct Facts {
+struct StatusResponses {
     cluster: Received<Cluster>,
     summary: Received<Summary>,
     settings: Received<FirewallSettings>,
@@ -65,14 +65,14 @@ struct Status<'a> {
 /// The parts of answers that `Status` passes on as the host sent them.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct AsSent {
+struct RawResponses {
     attacks: Value,
     blocked_now: Value,
     geo: Value,
     hosts: Value,
 }
 
-impl AsSent {
+impl RawResponses {
     fn of<T>(answer: &Received<T>) -> anyhow::Result<Self> {
         serde_json::to_value(answer).and_then(serde_json::from_value).context("read the host's answer")
     }
@@ -82,7 +82,7 @@ const HOSTS: Table<ClusterHost, 5> =
     Table { headings: ["HOST", "ROLE", "FIREWALL", "SENSOR", "SIP MESSAGES"], row, empty: "" };
 
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
-    let facts = Facts::ask(host)?;
+    let facts = StatusResponses::ask(host)?;
     match format {
         Format::Text => facts.lines().iter().for_each(|line| println!("{line}")),
         Format::Json => output::document(&facts.json()?),
@@ -92,7 +92,7 @@ pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
 
 /// Reads without a warning that the host is behind: the first answer has given it.
 fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
-    ask::read(Answer { behind: None, ..block_on(client.ask("GET", path, None))? })
+    requests::read(Answer { behind: None, ..block_on(client.ask("GET", path, None))? })
 }
 
 fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Failure> {
@@ -107,9 +107,9 @@ fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, F
     }
 }
 
-impl Facts {
+impl StatusResponses {
     fn ask(host: &Host) -> Result<Self, Failure> {
-        let (cluster, client) = (ask::get(host, "/cluster")?, &host.client()?);
+        let (cluster, client) = (requests::get(host, "/cluster")?, &host.client()?);
         Ok(Self {
             cluster,
             summary: get(client, "/summary")?,
@@ -144,7 +144,7 @@ impl Facts {
     }
 
     fn json(&self) -> Result<Status<'_>, Failure> {
-        let AsSent { attacks, blocked_now, .. } = AsSent::of(&self.summary)?;
+        let RawResponses { attacks, blocked_now, .. } = RawResponses::of(&self.summary)?;
         Ok(Status {
             now: &self.cluster.now,
             leader: &self.cluster.leader,
@@ -152,10 +152,10 @@ impl Facts {
             hosts_dropping: self.dropping(),
             attacks,
             blocked_now,
-            geo: AsSent::of(&self.settings)?.geo,
+            geo: RawResponses::of(&self.settings)?.geo,
             attention: alerts::lines(&self.alerts),
             alerts: &self.alerts,
-            hosts: AsSent::of(&self.cluster)?.hosts,
+            hosts: RawResponses::of(&self.cluster)?.hosts,
         })
     }
 
@@ -317,9 +317,9 @@ mod tests {
     use super::*;
 
     /// Hosts that are well.
-    fn facts(hosts: usize) -> Facts {
+    fn facts(hosts: usize) -> StatusResponses {
         let host = |number| json!({ "name": format!("host{number}"), "firewall": { "mode": "enforcing" }, "newer": true });
-        Facts {
+        StatusResponses {
             cluster: from_value(json!({ "leader": "1", "hosts": Vec::from_iter((1..=hosts).map(host)) }))
                 .unwrap(),
             summary: Summary::default().into(),
@@ -346,7 +346,7 @@ mod tests {
 
     #[test]
     fn servers_backups_and_space_have_a_line_while_nothing_is_flagged() {
-        let lines = |facts: &Facts| facts.lines().into_iter().skip(5).take(3).collect::<Vec<_>>();
+        let lines = |facts: &StatusResponses| facts.lines().into_iter().skip(5).take(3).collect::<Vec<_>>();
         let mut facts = facts(1);
         assert_eq!(
             lines(&facts),

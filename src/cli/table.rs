@@ -4,7 +4,7 @@ use api_types::List;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::ask::{self, Received};
+use crate::requests::{self, Received};
 use crate::client::Pages;
 use crate::print::plain;
 use crate::{Answer, Failure, Format, Host, output};
@@ -18,7 +18,7 @@ const ROWS_AT_ONCE: usize = 1_000;
 
 /// The items of all pages. `filter` is empty or begins with `&`.
 pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> Result<Vec<T>, Failure> {
-    pages(|page| ask::get(host, &format!("{path}?{page}{filter}")))
+    pages(|page| requests::get(host, &format!("{path}?{page}{filter}")))
 }
 
 /// The same for a list that `get` fetches with the query of each page.
@@ -60,7 +60,7 @@ pub fn each_item<T: DeserializeOwned>(
     loop {
         let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
         // One warning that the host is behind is enough.
-        let list: List<T> = ask::read(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
+        let list: List<T> = requests::read(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
         list.items.iter().take(left).for_each(&mut take);
         left = left.saturating_sub(per);
         if left == 0 || list.total <= page.saturating_mul(per) {
@@ -146,7 +146,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
             Format::Text => printer.add((self.row)(item)),
         };
         for path in paths {
-            let get = |page: &str| ask::get(host, &format!("{path}{page}"));
+            let get = |page: &str| requests::get(host, &format!("{path}{page}"));
             each_page(get, |items| items.iter().for_each(&mut print))?;
         }
         if format == Format::Text {

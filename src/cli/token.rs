@@ -10,7 +10,7 @@ use super::address::seconds;
 use super::client::{escaped, named};
 use super::print::{self, or_never, plain};
 use super::table::{Table, all_pages, joined};
-use super::{Failure, Format, Host, ask};
+use super::{Failure, Format, Host, requests};
 
 const OWN: &str = "/me/tokens";
 const EVERY: &str = "/tokens";
@@ -100,13 +100,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Remove { id: Some(id), host, .. } => {
             let id = id_of(id)?;
-            let tokens = if ask::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) { EVERY } else { OWN };
-            ask::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
+            let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) { EVERY } else { OWN };
+            requests::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
             println!("revoked token {id}");
         }
         Command::Remove { id: None, all: _, user, host } => {
             let Owner { email, tokens } = Owner::find(host, user.as_deref())?;
-            ask::send_empty::<Written>(host, "DELETE", &tokens)?;
+            requests::send_empty::<Written>(host, "DELETE", &tokens)?;
             println!("revoked all tokens of {}", plain(&email));
         }
         Command::Scan(arguments) => scan::run(arguments)?,
@@ -124,7 +124,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         seconds: *seconds,
     };
     let ApiTokenCreated { token, shown, .. } =
-        ask::send(host, "POST", &Owner::find(host, user.as_deref())?.tokens, &body)?;
+        requests::send(host, "POST", &Owner::find(host, user.as_deref())?.tokens, &body)?;
     let [id, _, user, rights, _, expires, _] = row(&shown).map(|cell| plain(&cell));
     eprintln!("created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now");
     print::secret(format_args!("{token}"));
@@ -164,7 +164,7 @@ impl Owner {
 
 /// The caller's e-mail address; `None` for a host's local administrator, who is no user.
 fn caller(host: &Host) -> Result<Option<String>, Failure> {
-    Ok(ask::get::<Me>(host, "/me")?.user.map(|user| user.email))
+    Ok(requests::get::<Me>(host, "/me")?.user.map(|user| user.email))
 }
 
 fn only_administrator(host: &Host) -> Result<String, Failure> {

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::ask::Received;
+use super::requests::Received;
 use super::attacks::Search;
 use super::print::{counted, or_dash, or_never};
 use super::table::{Table, each_item, joined};

@@ -11,9 +11,9 @@ use log_format::ids::CredentialId;
 use log_format::time::Timestamp;
 use projections::read::moment;
 
-use super::ask::Received;
+use super::requests::Received;
 use super::print;
-use super::{Failure, Format, Host, ask, output};
+use super::{Failure, Format, Host, requests, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -48,16 +48,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {
-            let OneTimePassword { password } = ask::send_empty(host, "POST", "/one-time-passwords")?;
+            let OneTimePassword { password } = requests::send_empty(host, "POST", "/one-time-passwords")?;
             print::secret(format_args!("{password}"));
         }
         Command::Sessions { format, host } => {
-            print(&ask::get(host, "/sessions")?, *format);
+            print(&requests::get(host, "/sessions")?, *format);
             cluster(host).iter().for_each(warn_of_gaps);
         }
         Command::SignOut { session, all: _, host } => {
             let path = session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
-            let SessionsEnded { ended } = ask::send_empty(host, "DELETE", &path)?;
+            let SessionsEnded { ended } = requests::send_empty(host, "DELETE", &path)?;
             println!("sessions ended: {ended}");
             cluster(host).iter().for_each(warn_of_gaps);
         }
@@ -68,8 +68,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 /// The cluster's status, if the caller may read it.
 fn cluster(host: &Host) -> Option<Cluster> {
     // A refused read would be in the audit log.
-    let may = ask::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
-    may.then(|| ask::get(host, "/cluster").ok())?
+    let may = requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
+    may.then(|| requests::get(host, "/cluster").ok())?
 }
 
 /// Says when the log may lack sessions of other hosts.

@@ -7,8 +7,8 @@ mod verify;
 
 use api_types::access::{AuditRetention, OldEvents, PutAuditRetention, Written};
 use clap::{Args, Subcommand};
-use cli::ask::Received;
-use cli::{Failure, Host, ask, output};
+use cli::requests::Received;
+use cli::{Failure, Host, requests, output};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -72,9 +72,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
     if let Some(Days(days)) = days {
-        ask::send::<Written>(host, "PUT", "/audit/retention", &PutAuditRetention { days: *days })?;
+        requests::send::<Written>(host, "PUT", "/audit/retention", &PutAuditRetention { days: *days })?;
     }
-    let retention: Received<AuditRetention> = ask::get(host, "/audit/retention")?;
+    let retention: Received<AuditRetention> = requests::get(host, "/audit/retention")?;
     output::merge(&retention);
     match retention.days {
         Some(days) => {
@@ -87,9 +87,9 @@ fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
 
 fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
     if *for_good {
-        ask::send_empty::<Written>(host, "DELETE", "/audit/old-events")?;
+        requests::send_empty::<Written>(host, "DELETE", "/audit/old-events")?;
     }
-    let old: Received<OldEvents> = ask::get(host, "/audit/old-events")?;
+    let old: Received<OldEvents> = requests::get(host, "/audit/old-events")?;
     output::merge(&old);
     match old.expire {
         true => println!("the routine and the automatic blocks of earlier versions expire with the attacks"),

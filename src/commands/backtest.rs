@@ -14,9 +14,9 @@ use api_types::protection::{
     BacktestChange, Backtested, BacktestedSource, FirewallSettings, Penalty, PutFirewallSettings,
 };
 use clap::Args;
-use cli::ask::Received;
+use cli::requests::Received;
 use cli::progress::{Extent, Progress, Unit};
-use cli::{Failure, Format, Host, ask, output};
+use cli::{Failure, Format, Host, requests, output};
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Rule, RuleMode, SettingsEvent, Text};
@@ -26,7 +26,7 @@ use projections::backtest::{Backtest, Penalties};
 use projections::decide::{Model, Settings};
 
 use super::log::{Until, since};
-use super::policy::Other;
+use super::policy::PolicyOverrides;
 use super::replay::check_reached;
 
 #[derive(Args)]
@@ -50,7 +50,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let other = Other::read(&arguments.policy)?;
+    let other = PolicyOverrides::read(&arguments.policy)?;
     for key in other.ignored() {
         eprintln!("{key} is ignored: the log has no data to test it with");
     }
@@ -65,12 +65,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn live(arguments: &Arguments, other: &Other) -> Result<Received<Backtested>, Failure> {
+fn live(arguments: &Arguments, other: &PolicyOverrides) -> Result<Received<Backtested>, Failure> {
     let host = &arguments.host;
-    let shown: FirewallSettings = ask::get(host, "/settings/firewall")?;
+    let shown: FirewallSettings = requests::get(host, "/settings/firewall")?;
     let wanted = request(&other.over(&judging(&shown), Timestamp::default())?, &shown);
     let since = arguments.since.map(|since| format!("?since={since}")).unwrap_or_default();
-    ask::send(host, "POST", &format!("/settings/firewall/preview{since}"), &wanted)
+    requests::send(host, "POST", &format!("/settings/firewall/preview{since}"), &wanted)
 }
 
 /// The host's settings that decide who is blocked; the others have their defaults.
@@ -102,22 +102,22 @@ fn request(tried: &Settings, shown: &FirewallSettings) -> PutFirewallSettings {
     }
 }
 
-fn offline(arguments: &Arguments, data: &Path, other: &Other) -> Result<Received<Backtested>, Failure> {
+fn offline(arguments: &Arguments, data: &Path, other: &PolicyOverrides) -> Result<Received<Backtested>, Failure> {
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
     let judged = judge(&log, arguments.since, other)?;
     Ok(api::offline::backtested((&judged.was, &judged.would), (judged.since, judged.until)).into())
 }
 
-struct Judged {
+struct BacktestResult {
     was: Penalties,
     would: Backtest,
     since: Timestamp,
     until: Timestamp,
 }
 
-fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &Other) -> Result<Judged, Failure> {
-    let (commit, mut judged) = (log.hard_state().commit, None::<Judged>);
+fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) -> Result<BacktestResult, Failure> {
+    let (commit, mut judged) = (log.hard_state().commit, None::<BacktestResult>);
     let saved = node::state::newest(log.history(), &[], |saved| {
         saved.last <= commit && since.is_some_and(|since| !since.is_reached(saved.last, saved.at))
     });
@@ -136,7 +136,7 @@ fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &Other) -> Result<
         let at = envelope.accepted_at;
         if judged.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
             let would = Backtest::new(std::mem::take(&mut before), other.over(&settings, at)?);
-            judged = Some(Judged { was: Penalties::default(), would, since: at, until: at });
+            judged = Some(BacktestResult { was: Penalties::default(), would, since: at, until: at });
         }
         let is_changed = fold_settings(&mut settings, &envelope);
         match &mut judged {

@@ -74,10 +74,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 const SECRET: [u8; 16] = *b"palisade capture";
 
 /// The result of playing a capture.
-struct Played {
+struct CaptureResult {
     attacks: u64,
     statistics: Statistics,
-    unjudged: Unjudged,
+    skipped_packets: SkippedPackets,
     elapsed: f64,
     /// Why the file could not be read to its end.
     damage: Option<anyhow::Error>,
@@ -85,14 +85,14 @@ struct Played {
 
 /// Packets that could not be judged: truncated, or of an unsupported link type.
 #[derive(Default, Clone, Copy)]
-struct Unjudged {
+struct SkippedPackets {
     cut: u64,
     of_unknown_link: u64,
     /// The number of that link type.
     link: i32,
 }
 
-impl Unjudged {
+impl SkippedPackets {
     fn count(&mut self, frame: &Frame<'_>) {
         self.cut += u64::from(frame.bytes.len() < frame.original_length as usize);
         if let LinkType::Other(link) = frame.link {
@@ -119,11 +119,11 @@ impl Unjudged {
     }
 }
 
-fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result<Played, Failure> {
+fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result<CaptureResult, Failure> {
     let started = Instant::now();
     let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
     let mut file = Recording::open(path).map_err(unreadable)?;
-    let (mut unjudged, mut damage) = (Unjudged::default(), None);
+    let (mut skipped_packets, mut damage) = (SkippedPackets::default(), None);
     let mut engine = Engine::new(policy, SECRET);
     let mut findings = Vec::new();
     let mut attacks: u64 = 0;
@@ -141,14 +141,14 @@ fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result
                 break;
             }
         };
-        unjudged.count(&frame);
+        skipped_packets.count(&frame);
         engine.frame(&frame, &mut findings);
         report_all(&mut findings);
     }
     engine.end(&mut findings);
     report_all(&mut findings);
     let elapsed = started.elapsed().as_secs_f64();
-    Ok(Played { attacks, statistics: engine.statistics(), unjudged, elapsed, damage })
+    Ok(CaptureResult { attacks, statistics: engine.statistics(), skipped_packets, elapsed, damage })
 }
 
 fn read_countries(path: &Path) -> Result<Countries, Failure> {
@@ -188,7 +188,7 @@ type Sanctioned = BTreeMap<IpAddr, (Sanction, Rule)>;
 
 /// Prints the sources that two policies treat differently.
 fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Result<(), Failure> {
-    let of = |policy: &Policy| -> Result<(Sanctioned, Played), Failure> {
+    let of = |policy: &Policy| -> Result<(Sanctioned, CaptureResult), Failure> {
         let mut sanctioned = Sanctioned::new();
         let played = play(path, policy.clone(), |finding| {
             if let Finding::Attack(Verdict { observed, .. }) = finding {
@@ -211,17 +211,17 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
             print_difference(*source, old, new, format);
         }
     }
-    let Played { unjudged, statistics, damage, .. } = played;
+    let CaptureResult { skipped_packets, statistics, damage, .. } = played;
     match format {
         Format::Json => output::item(&json::Line::Compared {
             file: path,
             differences,
-            cut: unjudged.cut,
-            of_unknown_link: unjudged.of_unknown_link,
+            cut: skipped_packets.cut,
+            of_unknown_link: skipped_packets.of_unknown_link,
         }),
         Format::Text => {
             println!("{}: sources treated differently: {differences}", path.display());
-            unjudged.print(path, statistics.packets);
+            skipped_packets.print(path, statistics.packets);
         }
     }
     damage.map_or(Ok(()), |error| Err(error.into()))
@@ -292,8 +292,8 @@ fn verdict_text(verdict: &Verdict) -> String {
 }
 
 /// Prints the last line of a file; fails if the file could not be read to its end.
-fn summarize(path: &Path, format: Format, played: Played) -> Result<(), Failure> {
-    let Played { attacks, statistics, unjudged, elapsed, damage } = played;
+fn summarize(path: &Path, format: Format, played: CaptureResult) -> Result<(), Failure> {
+    let CaptureResult { attacks, statistics, skipped_packets, elapsed, damage } = played;
     let Statistics { packets, sip_messages, malformed, fragments, reassembled, sources, notes, .. } =
         statistics;
     match format {
@@ -308,15 +308,15 @@ fn summarize(path: &Path, format: Format, played: Played) -> Result<(), Failure>
             attacks,
             notes,
             elapsed_seconds: elapsed,
-            cut: unjudged.cut,
-            of_unknown_link: unjudged.of_unknown_link,
+            cut: skipped_packets.cut,
+            of_unknown_link: skipped_packets.of_unknown_link,
         }),
         Format::Text => {
             println!(
                 "{}: {packets} packets, {sip_messages} SIP messages ({malformed} malformed), {fragments} fragments ({reassembled} packets reassembled), {sources} sources, {attacks} attacks, {notes} notes, {elapsed:.3} s",
                 path.display()
             );
-            unjudged.print(path, packets);
+            skipped_packets.print(path, packets);
         }
     }
     damage.map_or(Ok(()), |error| Err(error.into()))

@@ -34,7 +34,7 @@ enum Shell {
 }
 
 #[derive(Args)]
-pub(super) struct Typed {
+pub(super) struct CompleteArguments {
     /// The words behind `palisade`, up to the one that is being typed
     #[arg(last = true)]
     words: Vec<OsString>,
@@ -42,7 +42,7 @@ pub(super) struct Typed {
 
 /// What may stand where the user types.
 #[derive(Debug, PartialEq)]
-enum Wanted {
+enum Candidates {
     /// Words, some with a tab and a description behind them.
     Words(Vec<String>),
     Names(names::Kind),
@@ -58,7 +58,7 @@ pub(super) fn script(Script { shell }: &Script) -> Result<(), Failure> {
     Ok(Output.write_all(script.as_bytes()).context("print the script")?)
 }
 
-pub(super) fn propose(Typed { words }: &Typed, program: &Command) -> Result<(), Failure> {
+pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: &Command) -> Result<(), Failure> {
     let mut words = rejoined(words);
     let last = words.pop().unwrap_or_default().to_string_lossy().into_owned();
     // In `--host=pr` and `pbx1,pb`, only the end is completed.
@@ -66,9 +66,9 @@ pub(super) fn propose(Typed { words }: &Typed, program: &Command) -> Result<(), 
     words.extend(option.map(OsString::from));
     let (kept, begun) = last.split_at(last.rfind(['=', ',']).map_or(0, |place| place + 1));
     let proposals = match wanted(program, &words, begun) {
-        Wanted::Words(words) => words,
-        Wanted::Names(kind) => names::fetch(kind, &words),
-        Wanted::File => return Err(Failure::Command(WANTS_FILE)),
+        Candidates::Words(words) => words,
+        Candidates::Names(kind) => names::fetch(kind, &words),
+        Candidates::File => return Err(Failure::Command(WANTS_FILE)),
     };
     proposals.iter().filter(|word| word.starts_with(begun)).for_each(|word| println!("{kept}{word}"));
     Ok(())
@@ -90,14 +90,14 @@ fn rejoined(typed: &[OsString]) -> Vec<OsString> {
     words
 }
 
-fn wanted(program: &Command, before: &[OsString], begun: &str) -> Wanted {
+fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
     let line = Line::read(program, before);
     let wants_verb = line.rest.is_empty() && line.takes_verb();
     let Line { command, names, rest, .. } = line;
     let (mut open_option, mut filled) = (None, 0);
     for word in rest.iter().map(|word| word.to_string_lossy()) {
         match word.strip_prefix("--") {
-            Some("") => return Wanted::Words(Vec::new()),
+            Some("") => return Candidates::Words(Vec::new()),
             Some(long) => {
                 let option = options::find(command, long).or_else(|| options::find(program, long));
                 open_option = option.filter(|option| option.get_action().takes_values());
@@ -108,16 +108,16 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Wanted {
     let implied = vocabulary::implied(&names.join(" "));
     let repeated = || command.get_positionals().last().filter(|last| is_repeated(last));
     match open_option.or_else(|| command.get_positionals().nth(filled).or_else(repeated)) {
-        _ if open_option.is_none() && begun.starts_with('-') => Wanted::Words(option_words(command)),
+        _ if open_option.is_none() && begun.starts_with('-') => Candidates::Words(option_words(command)),
         _ if wants_verb => {
             let listed = command.get_subcommands().filter(|below| !below.is_hide_set());
             let own = implied.iter().map(|verb| described(verb, command.get_about()));
-            Wanted::Words(
+            Candidates::Words(
                 own.chain(listed.map(|below| described(below.get_name(), below.get_about()))).collect(),
             )
         }
         Some(argument) => values(argument, &names.join(" ")),
-        None => Wanted::Words(Vec::new()),
+        None => Candidates::Words(Vec::new()),
     }
 }
 
@@ -137,14 +137,14 @@ fn described(word: &str, about: Option<&clap::builder::StyledStr>) -> String {
     format!("{word}\t{}", about.lines().next().unwrap_or_default())
 }
 
-fn values(argument: &Arg, path: &str) -> Wanted {
+fn values(argument: &Arg, path: &str) -> Candidates {
     let value = argument.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
     let listed =
         Vec::from_iter(argument.get_possible_values().iter().map(|value| value.get_name().to_owned()));
     match names::kind(path, argument.get_id().as_str(), value) {
-        Some(kind) if listed.is_empty() => Wanted::Names(kind),
-        None if FILES.iter().any(|part| value.contains(part)) => Wanted::File,
-        Some(_) | None => Wanted::Words(listed),
+        Some(kind) if listed.is_empty() => Candidates::Names(kind),
+        None if FILES.iter().any(|part| value.contains(part)) => Candidates::File,
+        Some(_) | None => Candidates::Words(listed),
     }
 }
 
@@ -172,15 +172,15 @@ mod tests {
             ("tasks wait", Kind::Tasks),
             ("blocks --customer", Kind::Partitions),
         ] {
-            assert_eq!(wanted(&program, &words(line), ""), Wanted::Names(kind), "{line}");
+            assert_eq!(wanted(&program, &words(line), ""), Candidates::Names(kind), "{line}");
         }
         for line in
             ["server add", "server clone pbx1", "replication add", "mail set --host", "server exec a --"]
         {
-            assert_eq!(wanted(&program, &words(line), ""), Wanted::Words(Vec::new()), "{line}");
+            assert_eq!(wanted(&program, &words(line), ""), Candidates::Words(Vec::new()), "{line}");
         }
         for line in ["--config", "server --config", "capture a.pcap", "deny import"] {
-            assert_eq!(wanted(&program, &words(line), ""), Wanted::File, "{line}");
+            assert_eq!(wanted(&program, &words(line), ""), Candidates::File, "{line}");
         }
     }
 
@@ -194,7 +194,7 @@ mod tests {
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),
         ] {
-            let Wanted::Words(found) = wanted(&program, &words(line), begun) else { panic!("{line}") };
+            let Candidates::Words(found) = wanted(&program, &words(line), begun) else { panic!("{line}") };
             assert!(found.iter().any(|found| found.starts_with(word)), "{line}: {found:?}");
         }
     }

@@ -21,7 +21,7 @@ use clap::Args;
 use cli::cluster::span;
 use cli::finding::{Finding, Health, report};
 use cli::print::counted;
-use cli::{Answer, Client, Failure, Format, ask, block_on, check, selftest};
+use cli::{Answer, Client, Failure, Format, requests, block_on, check, selftest};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
@@ -109,7 +109,7 @@ fn covered(config: &Config) -> anyhow::Result<Preview> {
 
 /// The cluster's hosts as this one sees them; `None` if it does not run.
 fn hosts(config: &Config) -> Option<Vec<Host>> {
-    ask::read::<Cluster>(get(config, "/cluster")?).ok().map(|cluster| cluster.hosts)
+    requests::read::<Cluster>(get(config, "/cluster")?).ok().map(|cluster| cluster.hosts)
 }
 
 fn get(config: &Config, path: &str) -> Option<Answer> {
@@ -118,7 +118,7 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
 
 /// An answer of the running host. `hosts` has warned if the host is behind.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
-    ask::read(Answer { behind: None, ..get(config, path)? }).ok()
+    requests::read(Answer { behind: None, ..get(config, path)? }).ok()
 }
 
 /// The open alerts about hosts that answer, and cannot serve their servers or fence them.

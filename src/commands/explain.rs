@@ -9,9 +9,9 @@ use api_types::cluster::HostName;
 use api_types::protection::{Allowance, Attack, Block, Explanation, ListingFeed, Note, Standing};
 use clap::Args;
 use cli::address::address;
-use cli::ask::Received;
-use cli::compute::own_protection::Within;
-use cli::{Failure, Format, Host, ask, output};
+use cli::requests::Received;
+use cli::compute::customer_protection::CustomerScope;
+use cli::{Failure, Format, Host, requests, output};
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 
@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     #[arg(long, default_value = "text")]
     format: Format,
     #[command(flatten)]
-    within: Within,
+    within: CustomerScope,
     #[command(flatten)]
     host: Host,
 }
@@ -44,7 +44,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return partition.explain(arguments.address, arguments.format);
     }
     let explained = match arguments.at {
-        Some(at) if !arguments.host.is_remote() => then(arguments, at)?,
+        Some(at) if !arguments.host.is_remote() => explain_past(arguments, at)?,
         Some(_) | None => from_host(arguments)?,
     };
     match arguments.format {
@@ -59,10 +59,10 @@ fn from_host(
 ) -> Result<Received<Explanation>, Failure> {
     let query = [port.map(|port| format!("port={port}")), at.map(|at| format!("at={at}"))];
     let query: Vec<String> = query.into_iter().flatten().collect();
-    ask::get(host, format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'))
+    requests::get(host, format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'))
 }
 
-fn then(arguments: &Arguments, at: Until) -> Result<Received<Explanation>, Failure> {
+fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation>, Failure> {
     let data = arguments.host.load()?.data;
     let log =
         LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;

@@ -30,9 +30,9 @@ pub(super) enum Command {
     /// Print log entries with their events
     Dump(Dump),
     /// Check the whole log and the saved states for damage
-    Verify(Which),
+    Verify(LogArguments),
     /// Show the size of the log and its members
-    Stats(Which),
+    Stats(LogArguments),
     /// Export the sealed events of one class, with proof
     ///
     /// `palisade audit verify` verifies the export.
@@ -40,7 +40,7 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
-pub(super) struct Which {
+pub(super) struct LogArguments {
     #[command(flatten)]
     files: Files,
     /// Output format
@@ -51,7 +51,7 @@ pub(super) struct Which {
 #[derive(Args)]
 pub(super) struct Dump {
     #[command(flatten)]
-    which: Which,
+    which: LogArguments,
     /// First log index
     #[arg(long, value_name = "N", default_value_t = 1)]
     from: u64,
@@ -162,13 +162,13 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-fn report(arguments: &Which) -> Result<Report, Failure> {
+fn report(arguments: &LogArguments) -> Result<Report, Failure> {
     let data = arguments.files.data()?;
     Ok(verify::verify(&StdDisk, &data, &witness::is_signed)
         .with_context(|| format!("read the log in {}", data.display()))?)
 }
 
-fn verify(arguments: &Which) -> Result<(), Failure> {
+fn verify(arguments: &LogArguments) -> Result<(), Failure> {
     let report = report(arguments)?;
     let data = arguments.files.data()?;
     let log =
@@ -209,7 +209,7 @@ fn verify(arguments: &Which) -> Result<(), Failure> {
     if sound { Ok(()) } else { Err(Failure::Failed(anyhow::anyhow!("the log is not sound"))) }
 }
 
-fn stats(arguments: &Which) -> Result<(), Failure> {
+fn stats(arguments: &LogArguments) -> Result<(), Failure> {
     let report = report(arguments)?;
     match arguments.format {
         Format::Json => output::document(&numbers(&report)),

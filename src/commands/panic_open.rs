@@ -31,7 +31,7 @@ pub(super) struct Arguments {
 
 /// The result as JSON.
 #[derive(Serialize)]
-struct Ordered {
+struct PanicOpenResult {
     open: bool,
     firewall_enabled: bool,
 }
@@ -50,7 +50,7 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
     data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
     // A table in the kernel is then another host's.
-    output::merge(&Ordered { open: !end, firewall_enabled: config.firewall.enabled });
+    output::merge(&PanicOpenResult { open: !end, firewall_enabled: config.firewall.enabled });
     if !config.firewall.enabled {
         println!("this host drops nothing in any case: firewall.enabled is false");
         return Ok(());

@@ -108,13 +108,13 @@ struct LimitsFile {
 }
 
 /// A policy file as changes of a cluster's settings: keys that it leaves out keep their value.
-pub(super) struct Other {
+pub(super) struct PolicyOverrides {
     file: PolicyFile,
     policy: Policy,
     path: PathBuf,
 }
 
-impl Other {
+impl PolicyOverrides {
     /// Reads the file.
     pub(super) fn read(path: &Path) -> Result<Self, Failure> {
         let text = text_of(path)?;

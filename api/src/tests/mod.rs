@@ -36,7 +36,7 @@ mod mail;
 mod matrix;
 mod membership;
 mod metrics;
-mod own_protection;
+mod customer_protection;
 mod partners;
 mod past;
 mod people;

@@ -6,31 +6,31 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
-use crate::{Failure, Host, ask, output};
+use crate::{Failure, Host, requests, output};
 
 #[derive(Subcommand)]
 pub enum Authority {
     /// List the trusted CAs, and the hosts that have a certificate from each
-    List(Asked),
+    List(HostArguments),
     /// Create a new CA. The hosts then renew their certificates automatically
-    Rotate(Asked),
+    Rotate(HostArguments),
     /// Stop trusting the older CAs. Refused while a host has a certificate from one
     ///
     /// Afterwards old join tokens stop working, and browsers and Prometheus need the new `ca.pem`.
-    Retire(Asked),
+    Retire(HostArguments),
 }
 
 #[derive(Args)]
-pub struct Asked {
+pub struct HostArguments {
     #[command(flatten)]
     host: Host,
 }
 
 pub(super) fn run(command: &Authority) -> Result<(), Failure> {
     match command {
-        Authority::List(Asked { host }) => list(host),
-        Authority::Rotate(Asked { host }) => rotate(host),
-        Authority::Retire(Asked { host }) => retire(host),
+        Authority::List(HostArguments { host }) => list(host),
+        Authority::Rotate(HostArguments { host }) => rotate(host),
+        Authority::Retire(HostArguments { host }) => retire(host),
     }
 }
 
@@ -43,7 +43,7 @@ struct Listed<'a> {
 }
 
 fn list(host: &Host) -> Result<(), Failure> {
-    let cluster: Cluster = ask::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, "/cluster")?;
     let authorities = &cluster.authorities;
     if output::is_json() {
         for authority in authorities {
@@ -64,7 +64,7 @@ fn list(host: &Host) -> Result<(), Failure> {
 }
 
 fn rotate(host: &Host) -> Result<(), Failure> {
-    let Rotated { authority } = ask::send_empty(host, "POST", "/authorities")?;
+    let Rotated { authority } = requests::send_empty(host, "POST", "/authorities")?;
     println!("authority {authority} signs all new certificates.");
     println!(
         "The hosts renew their certificates within moments; `palisade cluster authority list` shows the progress."
@@ -74,7 +74,7 @@ fn rotate(host: &Host) -> Result<(), Failure> {
 }
 
 fn retire(host: &Host) -> Result<(), Failure> {
-    let Cluster { authorities, .. } = ask::get(host, "/cluster")?;
+    let Cluster { authorities, .. } = requests::get(host, "/cluster")?;
     let (_, older) =
         authorities.split_last().ok_or_else(|| anyhow!("the host has just started; try again"))?;
     if older.is_empty() {
@@ -82,7 +82,7 @@ fn retire(host: &Host) -> Result<(), Failure> {
         println!("there is only one authority, and none to retire");
     }
     for authority in older {
-        ask::send_empty::<IgnoredAny>(host, "DELETE", &format!("/authorities/{authority}"))?;
+        requests::send_empty::<IgnoredAny>(host, "DELETE", &format!("/authorities/{authority}"))?;
         output::push("retired", authority);
         println!("authority {authority} is retired: no host trusts it any more");
     }

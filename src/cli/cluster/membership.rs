@@ -25,7 +25,7 @@ use crate::host::USUAL_CONFIG;
 use crate::print::{self, or_never, plain};
 use crate::setup::Invitation;
 use crate::table::Table;
-use crate::{Failure, Format, Host, ask, block_on, output, secret, setup};
+use crate::{Failure, Format, Host, requests, block_on, output, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
@@ -165,7 +165,7 @@ pub(super) fn token(command: &Token) -> Result<(), Failure> {
         Token::Add(arguments) => issue(arguments),
         Token::List(arguments) => list(arguments),
         Token::Remove(Revoke { id, host }) => {
-            ask::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
+            requests::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
             println!("token {id} is revoked");
             Ok(())
         }
@@ -198,7 +198,7 @@ pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
 
 fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let Issue { minutes, host, .. } = arguments;
-    let own = ask::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
+    let own = requests::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
     let via = own.and_then(|row| row.address?.parse().ok()).context("the host does not name its address")?;
     let options = if host.is_remote() { String::new() } else { shared_options(&host.load()?) };
     let invitation =
@@ -238,7 +238,7 @@ fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToke
     let verifier = HEXLOWER.encode(&verifier);
     let id = JoinTokenId::new(id).to_string();
     let body = PostJoinToken { id, verifier, role, seconds: minutes.saturating_mul(60) };
-    ask::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
+    requests::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
     output::merge(&Issued { token: token.to_string(), id: body.id, role: body.role });
     Ok(token)
 }
@@ -246,7 +246,7 @@ fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToke
 /// The key hash by which a new host recognises the cluster.
 fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
-        let cluster: Cluster = ask::get(host, "/cluster")?;
+        let cluster: Cluster = requests::get(host, "/cluster")?;
         let digits = cluster.authorities.first().map_or("", String::as_str);
         let hash = HEXLOWER.decode(digits.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
@@ -257,7 +257,7 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
 }
 
 fn list(arguments: &List) -> Result<(), Failure> {
-    let tokens: api_types::List<_> = ask::get(&arguments.host, "/join-tokens")?;
+    let tokens: api_types::List<_> = requests::get(&arguments.host, "/join-tokens")?;
     let row = |token: &cluster::JoinToken| {
         [token.id.clone(), token.role.to_string(), or_never(Some(&token.expires))]
     };
@@ -268,7 +268,7 @@ fn list(arguments: &List) -> Result<(), Failure> {
 
 pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
     let to = host_id(&arguments.host, &arguments.to)?;
-    ask::send::<IgnoredAny>(&arguments.host, "POST", "/cluster/transfer", &PostTransfer { to: to.clone() })?;
+    requests::send::<IgnoredAny>(&arguments.host, "POST", "/cluster/transfer", &PostTransfer { to: to.clone() })?;
     println!("host {to} is the leader");
     Ok(())
 }
@@ -276,12 +276,12 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
     // A caller who may only remove hosts gets no list.
-    let ties = ask::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|own| own.ties);
+    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|own| own.ties);
     let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id, &ties)?;
     }
-    ask::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
+    requests::send_empty::<IgnoredAny>(&arguments.host, "DELETE", &format!("/hosts/{id}"))?;
     println!("host {id} is removed; its id is never used again");
     if !ties.is_empty() {
         println!("with it the cluster has lost:\n{}", ties.trim_end());
@@ -294,7 +294,7 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
 }
 
 fn confirm_removal(host: &Host, id: &str, ties: &str) -> Result<(), Failure> {
-    let cluster: Cluster = ask::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, "/cluster")?;
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
     let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
@@ -327,7 +327,7 @@ pub(super) fn include(arguments: &SetMode) -> Result<(), Failure> {
 /// Returns the host's id.
 fn set_mode(SetMode { id, note, host }: &SetMode, mode: EnforcementMode) -> Result<String, Failure> {
     let id = host_id(host, id)?;
-    ask::send::<IgnoredAny>(
+    requests::send::<IgnoredAny>(
         host,
         "PUT",
         &format!("/hosts/{id}/mode"),
@@ -341,7 +341,7 @@ fn host_id(host: &Host, named: &str) -> Result<String, Failure> {
     if named.parse::<u64>().is_ok() {
         return Ok(named.to_owned());
     }
-    let cluster: Cluster = ask::get(host, "/cluster")?;
+    let cluster: Cluster = requests::get(host, "/cluster")?;
     cluster.hosts.into_iter().find(|row| row.name == named).map(|row| row.id).ok_or_else(|| {
         Failure::Usage(format!(
             "'{named}' is not the id or name of a host; `palisade cluster status` lists them"

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use api_types::compute::{EngineKind, PostVpsAddress, PutVpsAddress, Vps};
 use clap::Subcommand;
 
-use super::{NameArguments, resource_path, shown, submit, submit_empty};
+use super::{NameArguments, resource_path, display, submit, submit_empty};
 use crate::Failure;
-use crate::ask::get;
+use crate::requests::get;
 use crate::print::plain;
 
 #[derive(Subcommand)]
@@ -73,7 +73,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             submit_empty(host, "DELETE", &format!("{path}/addresses/{address}"))?
         }
     }
-    let (after, is_applied) = shown::wait_until_changes_applied(host, name)?;
+    let (after, is_applied) = display::wait_until_changes_applied(host, name)?;
     let when = if is_applied { "" } else { " from its next start" };
     for (card, address) in addresses_only_in_first(&before, &after) {
         println!("{name} no longer has {address} on {card}{when}");

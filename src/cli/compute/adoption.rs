@@ -11,8 +11,8 @@ use serde::Serialize;
 
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
-use super::{get_items, parse_size, query_string, resource_path, short_id, shown};
-use crate::ask::send;
+use super::{get_items, parse_size, query_string, resource_path, short_id, display};
+use crate::requests::send;
 use crate::client::{escaped, named};
 use crate::print::{counted, plain};
 use crate::{Failure, Host, output};
@@ -105,8 +105,8 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
         }
     }
     let settle = |held: &&Holding| {
-        shown::wait_until_settled(host, &held.id).map(|vps| {
-            println!("{}", shown::format_location(&vps));
+        display::wait_until_settled(host, &held.id).map(|vps| {
+            println!("{}", display::format_location(&vps));
             super::forwards::print_lost(vps.lost.as_ref());
         })
     };

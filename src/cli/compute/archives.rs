@@ -34,10 +34,10 @@ use self::old_machine::OldMachine;
 use self::passes::FirstPass;
 use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
 use super::tasks::Wait;
-use super::{NameArguments, parse_size, query_string, resource_path, shown};
+use super::{NameArguments, parse_size, query_string, resource_path, display};
 use crate::client::{ClientError, named};
 use crate::print::plain;
-use crate::progress::{Counted, clear_status_line};
+use crate::progress::{ProgressWriter, clear_status_line};
 use crate::{Failure, Host, block_on, checked, output};
 
 #[derive(Subcommand)]
@@ -243,7 +243,7 @@ impl ExportTarget {
 
     /// Returns the number of bytes.
     async fn fetch(&self, host: &Host, url: &str, file: &File) -> Result<u64, Failure> {
-        let mut out = Counted::new(file, "exporting", None);
+        let mut out = ProgressWriter::new(file, "exporting", None);
         let answer = host.client()?.fetch_file(url, &mut out).await;
         clear_status_line();
         if let Err(ClientError::Body(cause)) = &answer {
@@ -311,7 +311,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
     match &started.moved_in {
         Some(moved) => passes::finish_first(arguments, moved, serves_sip),
-        None => task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task)),
+        None => task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task)),
     }
 }
 
@@ -340,7 +340,7 @@ fn send_file<T: DeserializeOwned>(host: &Host, request: (&str, &str), file: &str
     }
     let total = input.metadata().ok().filter(fs::Metadata::is_file).map(|file| file.len());
     let copy = move |inner: &mut dyn Write| {
-        io::copy(&mut input, &mut Counted::new(inner, "importing", total)).map(drop)
+        io::copy(&mut input, &mut ProgressWriter::new(inner, "importing", total)).map(drop)
     };
     let answer = block_on(send_stream(host, request, file, copy));
     clear_status_line();

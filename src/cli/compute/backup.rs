@@ -9,10 +9,10 @@ use super::archives::ExportTarget;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, format_time, query_string, resource_path, short_id, shown, snapshots,
+    List, NameArguments, datasets, format_time, query_string, resource_path, short_id, display, snapshots,
     submit, submit_empty, switch,
 };
-use crate::ask::{send, send_empty};
+use crate::requests::{send, send_empty};
 use crate::client::{escaped, named};
 use crate::table::all_pages;
 use crate::{Failure, Host};
@@ -148,7 +148,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
         Command::List { dataset, vps, list: List { format, host } } => {
-            shown::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), vps), *format)?;
+            display::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), vps), *format)?;
         }
         Command::Restore { backup, replace: true, yes, wait, .. } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
@@ -182,7 +182,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             backup
                 .restore(&form, *wait)?
-                .map_or(Ok(()), |task| shown::wait_and_print_location(&backup.host, &task))?;
+                .map_or(Ok(()), |task| display::wait_and_print_location(&backup.host, &task))?;
         }
         Command::Check { backup, wait } => {
             backup.check(*wait)?.iter().for_each(switch::print_test_boot_result)

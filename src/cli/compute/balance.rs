@@ -7,7 +7,7 @@ use clap::Args;
 use super::idle::parse_deadline;
 use super::tasks::Wait;
 use super::whole_host;
-use crate::ask::{Received, get, send};
+use crate::requests::{Received, get, send};
 use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host, output};

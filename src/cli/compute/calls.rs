@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 
 pub(super) use self::trace::{TraceOptions, trace};
 use super::{NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string, resource_path};
-use crate::ask::{Received, get, send};
+use crate::requests::{Received, get, send};
 use crate::client::named;
 use crate::print::{counted, or_dash, plain};
 use crate::table::Table;
@@ -364,7 +364,7 @@ fn customer_tolls(
     if mode.is_none() && always_call.is_none() {
         return get(host, &path);
     }
-    crate::ask::edit(host, &path, ("PUT", &path), |before: TollSettings| {
+    crate::requests::edit(host, &path, ("PUT", &path), |before: TollSettings| {
         Ok(PutTollSettings {
             mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
             always_call: always_call.as_deref().map_or(before.always_call, members),
@@ -375,8 +375,8 @@ fn customer_tolls(
 fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let stopped = get::<Vps>(host, &format!("{path}?usage=false"))?.tolls.stopped;
-    crate::ask::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
-    super::shown::wait_until_changes_applied(host, name)?;
+    crate::requests::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
+    super::display::wait_until_changes_applied(host, name)?;
     let usual = if stopped.is_empty() {
         String::new()
     } else {

@@ -15,7 +15,7 @@ use super::{
     List, format_time, print_name_value_rows, resource_path, submit, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::{or_dash, plain};
 use crate::progress::{clear_status_line, show_status_line};

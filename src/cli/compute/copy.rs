@@ -21,10 +21,10 @@ use tokio::sync::mpsc;
 use self::staging::Staging;
 pub(super) use self::staging::refuse_copied_link;
 use super::resource_path;
-use crate::ask::read_change;
+use crate::requests::read_change;
 use crate::client::{ClientError, escaped};
 use crate::print::plain;
-use crate::progress::Counted;
+use crate::progress::ProgressWriter;
 use crate::{Failure, Host, block_on, checked, output};
 
 /// The bytes of one part of an upload.
@@ -54,12 +54,12 @@ struct Copied<'a> {
 }
 
 /// A path in a server.
-struct InServer<'a> {
+struct ServerPath<'a> {
     server: &'a str,
     path: &'a str,
 }
 
-impl<'a> InServer<'a> {
+impl<'a> ServerPath<'a> {
     /// Reads `NAME:/PATH`. A file here with such a name is written `./NAME:/PATH`.
     fn parse(typed: &'a str) -> Option<Self> {
         let (server, path) = typed.split_once(':')?;
@@ -78,7 +78,7 @@ pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> 
         let advice = "standard output cannot hold both the file and JSON; name a file, or leave --format out";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    match (InServer::parse(source), InServer::parse(destination), from) {
+    match (ServerPath::parse(source), ServerPath::parse(destination), from) {
         (None, Some(target), None) => upload(host, source, &target),
         (Some(file), None, _) => {
             let from = from.as_ref().map(|point| format!("&from={}", escaped(point))).unwrap_or_default();
@@ -122,9 +122,9 @@ pub(super) fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failur
 }
 
 /// Hands what is written to the task that uploads it.
-struct Parts(mpsc::Sender<io::Result<Vec<u8>>>);
+struct UploadWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
-impl Write for Parts {
+impl Write for UploadWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.blocking_send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
         Ok(bytes.len())
@@ -139,7 +139,7 @@ fn unreadable(source: &str, error: &io::Error) -> Failure {
     Failure::Usage(format!("read '{}': {error}", plain(source)))
 }
 
-fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failure> {
+fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Failure> {
     let found = (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose();
     let (found, mut typed) = (found.map_err(|error| unreadable(source, &error))?, PathBuf::from(source));
     let (mut url, folder) = (target.url(source), Path::new(target.path));
@@ -149,7 +149,7 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
         let path = folder.file_name().and(folder.parent()).and_then(Path::to_str);
         let path = path.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
         (url, typed) = (
-            InServer { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source),
+            ServerPath { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source),
             folder.to_owned(),
         );
     }
@@ -160,7 +160,7 @@ fn upload(host: &Host, source: &str, target: &InServer<'_>) -> Result<(), Failur
         .filter(fs::Metadata::is_file)
         .map(|file| file.len());
     let sending = send_stream(host, ("PUT", &url), source, move |out| match &found {
-        Some(found) => pack(found, &typed, Counted::new(out, "copying", total)),
+        Some(found) => pack(found, &typed, ProgressWriter::new(out, "copying", total)),
         None => io::copy(&mut io::stdin(), out).map(drop),
     });
     // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
@@ -185,7 +185,7 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
     let (client, (sender, parts)) = (host.client()?, mpsc::channel(2));
     let (failure, mut read_error) = tokio::sync::oneshot::channel();
     thread::spawn(move || {
-        let mut out = BufWriter::with_capacity(PART_BYTES, Parts(sender.clone()));
+        let mut out = BufWriter::with_capacity(PART_BYTES, UploadWriter(sender.clone()));
         if let Err(error) = write(&mut out).and_then(|()| out.flush()) {
             drop(failure.send(error));
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
@@ -232,7 +232,7 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
     let (reader, mut writer) = io::pipe().map_err(unwritable)?;
     let (fetched, unpacked) = thread::scope(|scope| {
         let unpacking = scope.spawn(|| staging.unpack(reader));
-        let fetched = fetch(&mut Counted::new(&mut writer, "copying", None));
+        let fetched = fetch(&mut ProgressWriter::new(&mut writer, "copying", None));
         // If unpacking has failed first, report its error, since it also ended the download.
         let has_failed_first = writer.write(&[0]).is_err();
         drop(writer);

@@ -13,10 +13,10 @@ use log_format::event::Cpus;
 
 use super::quotas::Quotas;
 use super::{
-    deleted, health, parse_size, print_name_value_rows, resource_path, shown, submit, tasks, text_or_empty,
+    deleted, health, parse_size, print_name_value_rows, resource_path, display, submit, tasks, text_or_empty,
     vps,
 };
-use crate::ask::{Received, get, send, send_empty};
+use crate::requests::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::{Failure, Format, Host, output};
@@ -115,8 +115,8 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     }
     let Some(task) = task.map(|id| tasks::wait_until_task_ends(host, id)).transpose()? else { return Ok(()) };
     match format {
-        Format::Json => shown::wait_until_settled(host, &tasks::server_name(&task)).map(drop),
-        Format::Text => shown::wait_and_print_location(host, &task),
+        Format::Json => display::wait_until_settled(host, &tasks::server_name(&task)).map(drop),
+        Format::Text => display::wait_and_print_location(host, &task),
     }
 }
 

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 
 use super::tasks::wait_until_task_ends;
 use super::{List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty};
-use crate::ask::{Received, send, send_empty};
+use crate::requests::{Received, send, send_empty};
 use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, secret};

@@ -7,8 +7,8 @@ use api_types::compute::{DeletedVps, PartitionUndeleted, PostUndelete, RemovedPa
 
 use super::customers::WAIT_SECONDS;
 use super::vps::VpsWaitArguments;
-use super::{List, NameArguments, format_time, resource_path, short_id, shown};
-use crate::ask::{get, send, send_empty};
+use super::{List, NameArguments, format_time, resource_path, short_id, display};
+use crate::requests::{get, send, send_empty};
 use crate::print::plain;
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Host};
@@ -115,8 +115,8 @@ pub(super) fn undelete_server(target: &VpsWaitArguments, new: Option<&String>) -
     let Some(task) = target.wait.wait_for_task(host, &send(host, "POST", &path, &form)?)? else {
         return Ok(());
     };
-    let vps = shown::wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
-    println!("{}", shown::format_location(&vps));
+    let vps = display::wait_until_settled(host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
+    println!("{}", display::format_location(&vps));
     super::forwards::print_lost(vps.lost.as_ref());
     Ok(())
 }

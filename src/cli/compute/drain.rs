@@ -8,9 +8,9 @@ use api_types::compute::{DependenceCode, DrainedVps, HostServers, MoveState, Pos
 use clap::Args;
 
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
-use super::tasks::{Notes, Wait, poll};
-use super::{parting, resource_path, text_or_empty};
-use crate::ask::send;
+use super::tasks::{PrintedWaits, Wait, poll};
+use super::{move_warnings, resource_path, text_or_empty};
+use crate::requests::send;
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::progress::clear_status_line;
@@ -36,7 +36,7 @@ pub struct Arguments {
 }
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
-    parting::confirm_host(&arguments.host, &arguments.id)?;
+    move_warnings::confirm_host(&arguments.host, &arguments.id)?;
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     if !ended.dependents.is_empty() {
@@ -108,7 +108,7 @@ fn follow(
     let is_done = |vps: &&DrainedVps| vps.state == MoveState::Done;
     let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|vps| vps.vps.clone()));
     let mut reported = printed.clone();
-    let (mut notes, start, mut moved_at) = (Notes::default(), Instant::now(), None);
+    let (mut notes, start, mut moved_at) = (PrintedWaits::default(), Instant::now(), None);
     poll(host, path, |now: &HostServers| {
         if now.draining != begun.draining {
             return None;

@@ -4,8 +4,8 @@ use api_types::compute::{LostReachability, PostForwardsMove, PostVpsForward, Vps
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 
-use super::{List, NameArguments, resource_path, shown, submit, submit_empty};
-use crate::ask::{Received, get};
+use super::{List, NameArguments, resource_path, display, submit, submit_empty};
+use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::plain;
 use crate::table::Table;
@@ -118,7 +118,7 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
-    let (after, _) = shown::wait_until_changes_applied(host, name)?;
+    let (after, _) = display::wait_until_changes_applied(host, name)?;
     println!("{name} has the forwards {}", describe(&after.forwards));
     if let [VpsForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
         println!(

@@ -6,7 +6,7 @@ use engine_protocol::format_bytes;
 
 use super::metrics::{OfHost, format_percent, or_unknown};
 use super::{List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows};
-use crate::ask::Received;
+use crate::requests::Received;
 use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Format, output};

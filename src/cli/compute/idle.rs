@@ -27,7 +27,7 @@ pub struct WhenIdle {
 
 /// Whether a restart or a move waits for a gap between calls, as it does by default.
 #[derive(Args, Clone, Copy)]
-pub struct Gap {
+pub struct IdleArguments {
     /// Stop the server at once, and cut its calls
     #[arg(long, conflicts_with_all = ["when_idle", "deadline"])]
     now: bool,
@@ -40,7 +40,7 @@ pub struct Gap {
     deadline: Option<u32>,
 }
 
-impl Gap {
+impl IdleArguments {
     /// It names the choice, since a host of 0.3.0 has another default.
     pub(super) const fn form(self) -> PostWhenIdle {
         PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }

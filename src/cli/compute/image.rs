@@ -9,7 +9,7 @@ use engine_protocol::format_bytes;
 use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
 use crate::Failure;
-use crate::ask::send;
+use crate::requests::send;
 use crate::client::named;
 use crate::print::plain;
 use crate::table::{Table, all_pages};
@@ -50,7 +50,7 @@ pub enum Command {
         #[arg(long, value_name = "NAME")]
         pool: Option<String>,
         #[command(flatten)]
-        offer: Audience,
+        offer: OfferArguments,
         #[command(flatten)]
         wait: Wait,
     },
@@ -63,14 +63,14 @@ pub enum Command {
         #[command(flatten)]
         image: NameArguments,
         #[command(flatten)]
-        offer: Audience,
+        offer: OfferArguments,
     },
     /// Remove an image from all pools. The servers that were made from it are not affected
     Remove(NameArguments),
 }
 
 #[derive(Args)]
-pub struct Audience {
+pub struct OfferArguments {
     /// Let these customers make servers from the image
     #[arg(long = "customers", value_name = "A,B", value_delimiter = ',')]
     partitions: Vec<String>,

@@ -4,8 +4,8 @@ use api_types::compute::{ServerState, TemplateList};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::{List, more_parameters, shown, sort_order};
-use crate::ask::get;
+use super::{List, more_parameters, display, sort_order};
+use crate::requests::get;
 use crate::client::named;
 use crate::table::all_pages;
 use crate::{Failure, Format};
@@ -71,6 +71,6 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Ok(());
     }
     let missing = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
-    shown::print_vps_list(&servers, missing.as_ref(), *format);
+    display::print_vps_list(&servers, missing.as_ref(), *format);
     Ok(())
 }

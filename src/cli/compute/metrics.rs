@@ -5,7 +5,7 @@ use clap::Args;
 use engine_protocol::format_bytes;
 
 use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::plain;
 use crate::table::Table;

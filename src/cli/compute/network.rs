@@ -7,7 +7,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::print::plain;
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};

@@ -6,8 +6,8 @@ use api_types::compute::{
 };
 use clap::{ArgGroup, Args};
 
-use super::{NameArguments, format_seconds, resource_path, shown, submit};
-use crate::ask::{Received, get};
+use super::{NameArguments, format_seconds, resource_path, display, submit};
+use crate::requests::{Received, get};
 use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host, output};
@@ -87,7 +87,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     output::set("ports", &vps.ports);
     print_rules(&vps.ports.rules, &vps.ports.others);
     if vps.wanted == WantedState::Running {
-        shown::wait_until_settled(host, name)?;
+        display::wait_until_settled(host, name)?;
     }
     Ok(())
 }

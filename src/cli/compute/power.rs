@@ -2,11 +2,11 @@
 
 use api_types::compute::{PostVpsStop, ServerState, VpsTaskStarted};
 
-use super::idle::{self, Gap, WhenIdle};
+use super::idle::{self, IdleArguments, WhenIdle};
 use super::vps::VpsWaitArguments;
-use super::{NameArguments, shown, submit_empty};
+use super::{NameArguments, display, submit_empty};
 use crate::Failure;
-use crate::ask::send;
+use crate::requests::send;
 
 pub(super) fn start(target: &VpsWaitArguments) -> Result<(), Failure> {
     submit_empty(&target.vps.host, "POST", &target.path("start"))?;
@@ -28,14 +28,14 @@ pub(super) fn stop(target: &VpsWaitArguments, grace: Option<u32>, idle: WhenIdle
 }
 
 /// A server that is switched off is only started, which needs no task.
-pub(super) fn restart(target: &VpsWaitArguments, idle: Gap) -> Result<(), Failure> {
+pub(super) fn restart(target: &VpsWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
     let host = &target.vps.host;
     let answer: VpsTaskStarted = send(host, "POST", &target.path("restart"), &idle.form())?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }
     let Some(task) = target.wait.wait_for_task(host, &answer)? else { return Ok(()) };
-    shown::wait_and_print_location(host, &task)?;
+    display::wait_and_print_location(host, &task)?;
     idle::print_outcome(&task);
     Ok(())
 }
@@ -48,12 +48,12 @@ fn wait_for_start_or_stop(
         println!("{name} is to {verb}");
         return Ok(());
     }
-    let vps = shown::wait_until_settled(host, name)?;
+    let vps = display::wait_until_settled(host, name)?;
     match &vps.last_stop {
         Some(stop) if vps.state == ServerState::Stopped => {
-            println!("{name} has stopped {}", shown::format_stop(stop))
+            println!("{name} has stopped {}", display::format_stop(stop))
         }
-        _ => println!("{}", shown::format_location(&vps)),
+        _ => println!("{}", display::format_location(&vps)),
     }
     Ok(())
 }

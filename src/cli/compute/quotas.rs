@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
 
 use super::{Amount, format_optional_bytes, resource_path, submit};
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};

@@ -7,7 +7,7 @@ use api_types::compute::{
 use clap::{Args, Subcommand};
 
 use super::{List, format_time, print_name_value_rows, query_string, word};
-use crate::ask::{Received, get, send};
+use crate::requests::{Received, get, send};
 use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::{NameArguments, format_optional_bytes, format_seconds, submit};
-use crate::ask::send;
+use crate::requests::send;
 use crate::print::plain;
 use crate::{Failure, Host, output};
 

@@ -7,7 +7,7 @@ use clap::Args;
 use super::vps::VpsWaitArguments;
 use super::{resource_path, schedule, short_id, text_or_empty, word};
 use crate::Failure;
-use crate::ask::send_empty;
+use crate::requests::send_empty;
 use crate::print::plain;
 
 /// The ids of the options in [`Safety`].

@@ -17,7 +17,7 @@ use super::{
     underscores_to_spaces,
 };
 use crate::address::seconds;
-use crate::ask::{Received, get, send_empty};
+use crate::requests::{Received, get, send_empty};
 use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -80,7 +80,7 @@ const COPY_TASK_TABLE: Table<VpsTask, 9> = Table {
             tasks::server_name(task),
             sync.to_owned(),
             underscores_to_spaces(&task.state),
-            super::shown::format_addresses(task.addresses.iter()),
+            super::display::format_addresses(task.addresses.iter()),
             format_optional_bytes(task.memory_bytes),
             text_or_empty(task.template.as_ref()),
             format_optional_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),

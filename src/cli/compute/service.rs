@@ -8,7 +8,7 @@ use clap::Args;
 use log_format::event::HealthCheckSetting;
 
 use super::{NameArguments, format_time, is_on, resource_path};
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::print::{counted, or_dash, plain};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format};

@@ -1,7 +1,7 @@
 //! `palisade site`: pairs this cluster with another one, which keeps its copies or sends its own.
 
 mod servers;
-mod shown;
+mod display;
 
 use api_types::compute::{
     PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, Site, SiteInvitation, SiteRemoval,
@@ -9,7 +9,7 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::{List, format_time, parse_size_or_zero, resource_path, submit, submit_empty};
-use crate::ask::{Received, get, send, send_empty};
+use crate::requests::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::{Failure, Format, Host, output, secret};
@@ -140,11 +140,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                  replicates there"
             );
         }
-        Command::List(List { format, host }) => shown::print_sites(host, *format)?,
+        Command::List(List { format, host }) => display::print_sites(host, *format)?,
         Command::Show { site, format } => {
             let found: Received<Site> = get(&site.host, &site.path())?;
             match format {
-                Format::Text => shown::print_site(&found),
+                Format::Text => display::print_site(&found),
                 Format::Json => output::indented(&found),
             }
         }
@@ -154,12 +154,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
             let (used, keeps) =
-                (shown::format_use(changed.used_bytes, changed.quota_bytes), shown::format_keeps(&changed));
+                (display::format_use(changed.used_bytes, changed.quota_bytes), display::format_keeps(&changed));
             println!("changed the source {}: it uses {used}; it keeps {keeps}", site.name);
         }
         Command::Map { site, network, to, .. } => map(site, network, to.as_deref())?,
         Command::Points { site, list: List { format, host } } => {
-            shown::print_points(host, site.as_deref(), *format)?
+            display::print_points(host, site.as_deref(), *format)?
         }
         Command::Servers(command) => servers::run(command)?,
         Command::Remove { site, with_points } => {
@@ -210,6 +210,6 @@ fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Fail
             println!("no network stands for {network} of {name} now");
         }
     }
-    shown::print_attention(&get(&site.host, &site.path())?);
+    display::print_attention(&get(&site.host, &site.path())?);
     Ok(())
 }

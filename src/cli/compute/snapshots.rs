@@ -6,7 +6,7 @@ use api_types::compute::{PostVpsRollback, PostVpsSnapshot, TaskStep, VpsTask};
 use clap::Subcommand;
 
 use super::vps::VpsWaitArguments;
-use super::{NameArguments, shown, submit_empty, tasks, text_or_empty};
+use super::{NameArguments, display, submit_empty, tasks, text_or_empty};
 use crate::client::{escaped, named};
 use crate::{Failure, Host};
 
@@ -89,5 +89,5 @@ pub(super) fn print_rollback(host: &Host, task: &VpsTask) -> Result<(), Failure>
         ),
         false => println!("rolled {name} back; it had no data to replace"),
     }
-    shown::wait_and_print_location(host, task)
+    display::wait_and_print_location(host, task)
 }

@@ -25,7 +25,7 @@ use super::{
     List, NameArguments, WithItems, format_optional_bytes, format_missing_prerequisite, get_items, parse_size,
     resource_path, word,
 };
-use crate::ask::{Received, get, send, send_empty};
+use crate::requests::{Received, get, send, send_empty};
 use crate::client::{escaped, named};
 use crate::print::plain;
 use crate::table::Table;

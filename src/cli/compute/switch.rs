@@ -7,12 +7,12 @@ use api_types::compute::{
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::idle::{self, Gap};
-use super::several::Servers;
+use super::idle::{self, IdleArguments};
+use super::multiple_servers::Servers;
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
-use super::{List, parting, resource_path, shown, submit_empty, tasks, text_or_empty, whole_host};
-use crate::ask::{get, send};
+use super::{List, move_warnings, resource_path, display, submit_empty, tasks, text_or_empty, whole_host};
+use crate::requests::{get, send};
 use crate::client::named;
 use crate::print::plain;
 use crate::table::all_pages;
@@ -47,7 +47,7 @@ pub enum Command {
         #[arg(long, conflicts_with_all = ["now", "when_idle", "deadline"])]
         live: bool,
         #[command(flatten)]
-        idle: Gap,
+        idle: IdleArguments,
     },
     /// Start a server on another host that has a recovery point, even if its current host is down.
     /// A host that answers sends the last changes first
@@ -59,7 +59,7 @@ pub enum Command {
         #[arg(long, value_name = "HOST", value_parser = named, conflicts_with_all = ["name", "point"])]
         all_of: Option<String>,
         #[command(flatten)]
-        caller: Caller,
+        caller: HostAndWait,
         /// The host that takes the server over [default: among the hosts with room, the one with
         /// the newest recovery point]
         #[arg(long, value_name = "HOST")]
@@ -97,15 +97,15 @@ pub enum Command {
         #[arg(long, value_name = "HOST", value_parser = named, conflicts_with = "name")]
         all_of: Option<String>,
         #[command(flatten)]
-        idle: Gap,
+        idle: IdleArguments,
         #[command(flatten)]
-        caller: Caller,
+        caller: HostAndWait,
     },
 }
 
 /// The host that a command asks, and whether the command waits for the result.
 #[derive(Args)]
-pub struct Caller {
+pub struct HostAndWait {
     #[command(flatten)]
     host: Host,
     #[command(flatten)]
@@ -119,12 +119,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             remove
                 .iter()
                 .try_for_each(|point| submit_empty(host, "DELETE", &resource_path("points", point)))?;
-            shown::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
+            display::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
             let vps: Vps = get(host, &format!("{path}?usage=false"))?;
             if let Some(recovery) = vps.recovery.as_ref().filter(|_| *format == Format::Text) {
                 println!(
                     "\nnewest recovery point on another host: {}",
-                    shown::format_recovery_status(recovery)
+                    display::format_recovery_status(recovery)
                 );
             }
             Ok(())
@@ -142,23 +142,23 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 move_to_other_host(&vps.host, &vps.name, "move", &form, *wait)
             })
         }
-        Command::Failback { all_of: Some(of), idle, caller: Caller { host, wait }, .. } => {
+        Command::Failback { all_of: Some(of), idle, caller: HostAndWait { host, wait }, .. } => {
             whole_host::run(host, of, "failback", &idle.form(), *wait)
         }
-        Command::Failback { name, idle, caller: Caller { host, wait }, .. } => {
+        Command::Failback { name, idle, caller: HostAndWait { host, wait }, .. } => {
             let name = name.as_deref().unwrap_or_default();
             move_to_other_host(host, name, "failback", &idle.form(), *wait)
         }
-        Command::Takeover { all_of: Some(of), to, reason, force, caller: Caller { host, wait }, .. } => {
+        Command::Takeover { all_of: Some(of), to, reason, force, caller: HostAndWait { host, wait }, .. } => {
             let form = PostHostTakeover {
                 to: to.clone(),
                 force: *force,
                 reason: reason.clone().unwrap_or_default(),
             };
-            parting::confirm_host(host, of)?;
+            move_warnings::confirm_host(host, of)?;
             whole_host::run(host, of, "takeover", &form, *wait)
         }
-        Command::Takeover { name, to, point, reason, force, caller: Caller { host, wait }, .. } => {
+        Command::Takeover { name, to, point, reason, force, caller: HostAndWait { host, wait }, .. } => {
             let form = PostVpsTakeover {
                 to: to.clone(),
                 point: point.clone(),
@@ -184,10 +184,10 @@ fn move_to_other_host(
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
-    parting::confirm_server(host, name)?;
+    move_warnings::confirm_server(host, name)?;
     let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
-    shown::wait_and_print_location(host, &task)?;
+    display::wait_and_print_location(host, &task)?;
     match task.pause_ms {
         Some(millis) => println!("it ran on, and stood still for {millis} ms"),
         None if task.live => println!("it ran on"),
@@ -199,7 +199,7 @@ fn move_to_other_host(
 }
 
 fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Result<(), Failure> {
-    parting::confirm_server(host, name)?;
+    move_warnings::confirm_server(host, name)?;
     let started: VpsTaskStarted =
         send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
@@ -208,7 +208,7 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
         task.as_ref().and_then(tasks::format_long_wait).iter().for_each(|wait| eprintln!("{wait}"));
         return Ok(());
     };
-    shown::wait_and_print_location(host, &task)?;
+    display::wait_and_print_location(host, &task)?;
     if task.keeps_volume {
         println!("it has every write, since its pool is shared");
         task.fenced.iter().for_each(|client| println!("fenced in Ceph: {}", plain(client)));
@@ -227,7 +227,7 @@ fn take_over(host: &Host, name: &str, form: &PostVpsTakeover, wait: Wait) -> Res
     let vps: Vps = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
     let name = plain(&vps.name);
     println!("to go back with all new data: palisade server failback {name}");
-    if let Some(hosts) = shown::format_copy_hosts(&vps) {
+    if let Some(hosts) = display::format_copy_hosts(&vps) {
         println!("it is now replicated to {hosts}");
     } else {
         println!("to protect it meanwhile: palisade server set {name} --copy-every 5m");

@@ -18,7 +18,7 @@ use super::{
     List, format_optional_bytes, format_millis, format_time, get_items, idle, of_servers, print_name_value_rows,
     problem_text, resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
 };
-use crate::ask::get;
+use crate::requests::get;
 use crate::client::named;
 use crate::print::plain;
 use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
@@ -197,9 +197,9 @@ pub(super) fn format_long_wait(task: &VpsTask) -> Option<String> {
 /// The long waits that a command has printed. They stay when the status line changes, and reach a
 /// script's log, which has no status line.
 #[derive(Default)]
-pub(super) struct Notes(BTreeSet<String>);
+pub(super) struct PrintedWaits(BTreeSet<String>);
 
-impl Notes {
+impl PrintedWaits {
     /// Prints the first note about a task or a server, to standard error.
     pub(super) fn print_once(&mut self, about: &str, note: &str) {
         if self.0.insert(about.to_owned()) {
@@ -277,7 +277,7 @@ pub(super) fn poll<T: DeserializeOwned>(
 
 /// Waits for a task to end. A failed or cancelled task gives an error.
 pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<VpsTask, Failure> {
-    let mut notes = Notes::default();
+    let mut notes = PrintedWaits::default();
     let waiting = |task: &VpsTask| {
         format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
         (task.state == TaskState::Running).then(|| Status::of(&format!("task {}", short_id(&task.id)), task))

@@ -4,7 +4,7 @@ use api_types::compute::{PutVpsTestCall, TestCall, TestCallMode, Vps, VpsTestCal
 use clap::Args;
 
 use super::{NameArguments, format_time, print_name_value_rows, resource_path, submit};
-use crate::ask::{Received, get, send_empty};
+use crate::requests::{Received, get, send_empty};
 use crate::print::plain;
 use crate::{Failure, Host, output, secret};
 

@@ -16,7 +16,7 @@ use super::{
     format_time, get_items, more_parameters, problem_text, resource_path, short_id, submit_empty,
     text_or_empty, underscores_to_spaces,
 };
-use crate::ask::{get, send};
+use crate::requests::{get, send};
 use crate::client::{escaped, named};
 use crate::print::{counted, plain};
 use crate::progress::clear_status_line;

@@ -6,7 +6,7 @@ use engine_protocol::format_bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{query_string, submit};
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::plain;
 use crate::table::Table;

@@ -11,19 +11,19 @@ use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
 use serde::Serialize;
 
-use super::idle::{Gap, WhenIdle};
+use super::idle::{IdleArguments, WhenIdle};
 use super::limits::{self, Limits};
 use super::safety::{self, Safety};
 use super::service::{self, Checks};
-use super::several::Servers;
+use super::multiple_servers::Servers;
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, exec, metrics, forwards, image, listing, logs,
-    parse_size, parting, ports, power, resource_path, shown, snapshots, submit, submit_empty, switch,
+    parse_size, move_warnings, ports, power, resource_path, display, snapshots, submit, submit_empty, switch,
     test_call, word,
 };
 use crate::address::seconds;
-use crate::ask::{Received, get, send};
+use crate::requests::{Received, get, send};
 use crate::client::named;
 use crate::print::plain;
 use crate::{Failure, Format, output, secret};
@@ -60,7 +60,7 @@ pub enum Command {
     /// Restart virtual servers, each one when it has no calls
     Restart {
         #[command(flatten)]
-        idle: Gap,
+        idle: IdleArguments,
         #[command(flatten)]
         servers: Servers,
     },
@@ -453,7 +453,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show { format, vps: NameArguments { name, host } } => {
             let vps: Received<VpsWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
-                Format::Text => shown::print_vps_details(
+                Format::Text => display::print_vps_details(
                     &vps,
                     ports::visits_of(host, &vps.vps).as_ref(),
                     test_call::rows(host, &vps.vps),
@@ -479,12 +479,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let form = PutVpsMac { mac: mac.clone(), live: *live };
             submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;
             let vps = if *live {
-                shown::wait_until_settled(host, name)?
+                display::wait_until_settled(host, name)?
             } else {
                 get(host, &resource_path("vps", name))?
             };
             output::push("servers", &vps);
-            println!("{name} has the MAC address {}", shown::format_mac(&vps));
+            println!("{name} has the MAC address {}", display::format_mac(&vps));
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
@@ -576,10 +576,10 @@ impl Create {
 fn create(arguments: &Create) -> Result<(), Failure> {
     let VpsWaitArguments { vps: NameArguments { name, host }, wait } = &arguments.target;
     let form = arguments.form()?;
-    parting::confirm_new(host, &form)?;
+    move_warnings::confirm_new(host, &form)?;
     let created: VpsCreated = send(host, "POST", "/vps", &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
-    let started = task.map_or(Ok(()), |task| shown::wait_and_print_location(host, &task));
+    let started = task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task));
     // The server exists even if it does not start, and its passwords are never shown again.
     print_accounts(&created);
     if arguments.iso.is_some() && started.is_ok() {
@@ -606,7 +606,7 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
         return Ok(());
     };
     submit_empty(host, "POST", &format!("{path}/eject"))?;
-    shown::wait_until_settled(host, name)?;
+    display::wait_until_settled(host, name)?;
     output::set("ejected", &iso);
     println!("ejected {} from {name}", plain(&iso));
     Ok(())
@@ -661,7 +661,7 @@ fn clone(
         with_trunks: *with_trunks,
     };
     let task = target.start_task("clone", &form)?;
-    task.map_or(Ok(()), |task| shown::wait_and_print_location(&target.vps.host, &task))
+    task.map_or(Ok(()), |task| display::wait_and_print_location(&target.vps.host, &task))
 }
 
 impl Changes {
@@ -710,7 +710,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let read_path = format!("{path}?usage=false");
     let _: serde::de::IgnoredAny =
-        crate::ask::edit(host, &read_path, ("PATCH", &path), |present| settings_form(set, present))?;
+        crate::requests::edit(host, &read_path, ("PATCH", &path), |present| settings_form(set, present))?;
     let is_for_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),
@@ -721,9 +721,9 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     .contains(&true);
     let mut later = String::new();
     if is_for_engine || *limits != Limits::default() || !changes.disallow_address.is_empty() {
-        let (vps, is_applied) = shown::wait_until_changes_applied(host, name)?;
+        let (vps, is_applied) = display::wait_until_changes_applied(host, name)?;
         if !is_applied && !vps.settled {
-            shown::wait_until_settled(host, name)?;
+            display::wait_until_settled(host, name)?;
         }
         let parts = [
             (changes.memory.is_some(), "the memory applies"),

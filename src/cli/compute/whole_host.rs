@@ -10,9 +10,9 @@ use api_types::compute::{HostTasksStarted, SkippedVps, TaskState, VpsTask};
 use serde::Serialize;
 
 use super::idle::OVERDUE;
-use super::tasks::{self, Notes, Wait, poll};
-use super::{resource_path, short_id, shown};
-use crate::ask::{get, send};
+use super::tasks::{self, PrintedWaits, Wait, poll};
+use super::{resource_path, short_id, display};
+use crate::requests::{get, send};
 use crate::print::plain;
 use crate::{Failure, Host, output};
 
@@ -94,7 +94,7 @@ fn is_not_back_yet(vps: &SkippedVps) -> bool {
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
 fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result<HostTasksStarted, Failure> {
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
-    let (mut all, mut notes) = (request()?, Notes::default());
+    let (mut all, mut notes) = (request()?, PrintedWaits::default());
     for _ in 0..repeats {
         let Some(early) = all.skipped.iter().find(|vps| is_not_back_yet(vps)) else { break };
         let cause = plain(early.detail.split("; ").next().unwrap_or_default());
@@ -112,7 +112,7 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
 
 /// Replaces each task with its state at its end.
 fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
-    let (mut notes, mut lost) = (Notes::default(), None);
+    let (mut notes, mut lost) = (PrintedWaits::default(), None);
     poll(host, TASK_LIST, |page: &List<VpsTask>| {
         for task in all.iter_mut().filter(|task| task.state == TaskState::Running) {
             let listed = page.items.iter().find(|listed| listed.id == task.id).cloned();
@@ -137,10 +137,10 @@ fn wait_for_all(host: &Host, all: &mut [VpsTask]) -> Result<(), Failure> {
 /// Prints one line about a task's server, and returns whether the task has done its work.
 fn print_result(host: &Host, task: &VpsTask) -> bool {
     let id = task.vps.as_ref().map_or("-", |vps| &vps.id);
-    let settled = tasks::require_success(task).and_then(|()| shown::wait_until_settled(host, id));
+    let settled = tasks::require_success(task).and_then(|()| display::wait_until_settled(host, id));
     match &settled {
-        Ok(vps) if task.overdue => println!("{}; {OVERDUE}", shown::format_location(vps)),
-        Ok(vps) => println!("{}", shown::format_location(vps)),
+        Ok(vps) if task.overdue => println!("{}; {OVERDUE}", display::format_location(vps)),
+        Ok(vps) => println!("{}", display::format_location(vps)),
         Err(failure) => println!("{}: {failure}", tasks::server_name(task)),
     }
     settled.is_ok()

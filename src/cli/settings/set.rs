@@ -8,7 +8,7 @@ use super::{
     PATH, listed, mode, port_range, preset, rule, to_countries, to_preset, to_rule_mode, to_webhook,
 };
 use crate::address::seconds;
-use crate::{Failure, Host, ask};
+use crate::{Failure, Host, requests};
 
 const KEYS: &str = "sip_ports, bad_registrations_per_minute, block_seconds, block_threshold, blocked_user_agents, \
     mode, block_scope, geo, feed_quorum, webhook, preset, or the name of a rule";
@@ -48,7 +48,7 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
         },
         _ => {
             let (patch, shown) = read(&name, value).map_err(refuse)?;
-            let answer: SettingsChanged = ask::send(host, "PATCH", PATH, &patch)?;
+            let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
             println!("{name}: {shown} (version {})", answer.version);
             Ok(())
         }

@@ -15,7 +15,7 @@ const FIRST: &str = "On the first host";
 #[derive(Args)]
 pub struct Arguments {
     #[command(flatten)]
-    pub(super) given: Box<Given>,
+    pub(super) given: Box<SetupOptions>,
     /// Ask nothing, and install the configuration, keys and data in this folder: one that `palisade
     /// cluster init` has made, or /etc/palisade of an older installation. That host must be stopped
     #[arg(long, value_name = "DIR", conflicts_with = "Given")]
@@ -33,7 +33,7 @@ pub struct Arguments {
 
 // The answers that the command line gives. They are text, since they are read like typed ones.
 #[derive(Args, Default, PartialEq)]
-pub(super) struct Given {
+pub(super) struct SetupOptions {
     /// Start a new cluster
     #[arg(long, conflicts_with_all = ["join", "join_file"])]
     pub new: bool,
@@ -112,7 +112,7 @@ pub(super) struct Given {
     pub invite: Option<u8>,
 }
 
-impl Given {
+impl SetupOptions {
     /// Whether it asks for more than the host's files.
     pub(super) fn needs_service(&self) -> bool {
         let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;

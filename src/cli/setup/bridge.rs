@@ -15,8 +15,8 @@ use config::{Config, SensorConfig};
 use self::links::{Link, Network};
 pub(super) use self::trial::undo_unconfirmed;
 use super::answers::{self, Subnet};
-use super::arguments::Given;
-use super::dialogue::{Dialogue, is_confirmed};
+use super::arguments::SetupOptions;
+use super::prompter::{Prompter, is_confirmed};
 use super::{Outcome, machine};
 use crate::Failure;
 
@@ -47,7 +47,7 @@ struct Plan {
     before: Network,
     change: Change,
     /// Those who answer ping now, and must do so afterwards.
-    witnesses: Vec<String>,
+    ping_targets: Vec<String>,
 }
 
 /// How a network tool makes the bridge. The commands are for `sh`.
@@ -61,23 +61,23 @@ struct Change {
 }
 
 pub(super) fn choose(
-    given: &Given,
-    dialogue: Dialogue,
+    given: &SetupOptions,
+    prompter: Prompter,
     proposal: Proposal,
 ) -> Result<Option<Bridge>, Failure> {
     if given.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
         return Ok(None);
     }
-    let read = |answer: &str| Bridge::on(answer, given, dialogue).map_err(|error| format!("{error:#}"));
+    let read = |answer: &str| Bridge::on(answer, given, prompter).map_err(|error| format!("{error:#}"));
     let mut usual = "none".to_owned();
     if given.bridge_on.is_none() {
         let network = Network::read()?;
         if let Some(bridge) =
             [network.link(BRIDGE), network.uplink()].into_iter().flatten().find(|link| link.is_bridge())
         {
-            return Ok(Some(Bridge::on(&bridge.ifname, given, dialogue)?));
+            return Ok(Some(Bridge::on(&bridge.ifname, given, prompter)?));
         }
-        if let (Some(uplink), Dialogue::Terminal, Proposal::Uplink) = (network.uplink(), dialogue, proposal) {
+        if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) = (network.uplink(), prompter, proposal) {
             match read(&uplink.ifname) {
                 Ok(_) => usual.clone_from(&uplink.ifname),
                 Err(reason) => eprintln!("{}", crate::print::plain(&reason)),
@@ -85,11 +85,11 @@ pub(super) fn choose(
         }
     }
     let question = format!("Interface that servers share with this host, through the bridge {BRIDGE}");
-    dialogue.answer(("--bridge-on", &given.bridge_on), &question, &usual, answers::optional(read))
+    prompter.answer(("--bridge-on", &given.bridge_on), &question, &usual, answers::optional(read))
 }
 
 impl Bridge {
-    fn on(device: &str, given: &Given, dialogue: Dialogue) -> anyhow::Result<Self> {
+    fn on(device: &str, given: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
         machine::need("ip", "iproute2")?;
         let network = Network::read()?;
         let link = if device == "auto" { network.uplink() } else { network.link(device) };
@@ -101,16 +101,16 @@ impl Bridge {
             return Ok(Self { name: bridge.ifname.clone(), subnets: network.subnets(bridge), plan: None });
         }
         let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {BY_HAND}"))?;
-        let witnesses = witnesses(link, &network, given.reach)?;
+        let ping_targets = ping_targets(link, &network, given.reach)?;
         ensure!(
-            !witnesses.is_empty() || dialogue == Dialogue::Terminal,
+            !ping_targets.is_empty() || prompter == Prompter::Terminal,
             "no gateway answers ping on '{device}', so nothing would show that the bridge works; add --reach ADDRESS"
         );
         let (subnets, port) = (network.subnets(link), link.clone());
         Ok(Self {
             name: BRIDGE.to_owned(),
             subnets,
-            plan: Some(Plan { port, before: network, change, witnesses }),
+            plan: Some(Plan { port, before: network, change, ping_targets }),
         })
     }
 
@@ -118,7 +118,7 @@ impl Bridge {
         &self.name
     }
 
-    pub(super) fn make(&self, dialogue: Dialogue, outcome: &mut Outcome) -> Result<(), Failure> {
+    pub(super) fn make(&self, prompter: Prompter, outcome: &mut Outcome) -> Result<(), Failure> {
         let Some(plan) = &self.plan else { return Ok(()) };
         let (port, seconds) = (&plan.port.ifname, trial::SECONDS);
         eprintln!(
@@ -128,7 +128,7 @@ impl Bridge {
         let tried =
             trial::apply().and_then(|()| machine::retry(SETTLE_TIME, || plan.check())).and_then(|()| {
                 let is_kept =
-                    dialogue != Dialogue::Terminal || is_confirmed("Keep the bridge?", CONFIRM_TIME);
+                    prompter != Prompter::Terminal || is_confirmed("Keep the bridge?", CONFIRM_TIME);
                 ensure!(is_kept, "you did not confirm it");
                 trial::keep()
             });
@@ -152,7 +152,7 @@ impl Bridge {
 impl Plan {
     fn check(&self) -> anyhow::Result<()> {
         self.before.check_moved(&self.port, &Network::read()?)?;
-        match self.witnesses.iter().find(|witness| !answers_ping(witness, BRIDGE)) {
+        match self.ping_targets.iter().find(|witness| !answers_ping(witness, BRIDGE)) {
             Some(silent) => bail!("{silent} no longer answered ping"),
             None => Ok(()),
         }
@@ -187,7 +187,7 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     }
 }
 
-fn witnesses(port: &Link, network: &Network, named: Option<IpAddr>) -> anyhow::Result<Vec<String>> {
+fn ping_targets(port: &Link, network: &Network, named: Option<IpAddr>) -> anyhow::Result<Vec<String>> {
     machine::need("ping", "iputils-ping")?;
     if let Some(named) = named.map(|address| address.to_string()) {
         ensure!(!network.has_address(&named), "--reach '{named}' is this machine; name another");

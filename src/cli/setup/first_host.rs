@@ -12,11 +12,11 @@ use api_types::compute::{
 use projections::decide::Calendar;
 use serde::de::IgnoredAny;
 
-use super::arguments::{Given, wanted};
+use super::arguments::{SetupOptions, wanted};
 use super::bridge::Bridge;
-use super::dialogue::{Dialogue, INPUT_ENDED, MAX_TRIES, ask, too_many, wrong};
+use super::prompter::{Prompter, INPUT_ENDED, MAX_TRIES, ask, too_many, wrong};
 use super::{Outcome, answers, machine};
-use crate::ask::{get, send, send_empty};
+use crate::requests::{get, send, send_empty};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
 use crate::compute::tasks::wait_until_task_ends;
@@ -30,14 +30,14 @@ const DATASET: &str = "offsite";
 const SUBMISSIONS_PORT: u16 = 465;
 
 pub(super) struct Steps<'a> {
-    pub given: &'a Given,
-    pub dialogue: Dialogue,
+    pub given: &'a SetupOptions,
+    pub prompter: Prompter,
     pub host: &'a Host,
     pub outcome: &'a mut Outcome,
 }
 
 /// Refuses wrong options before the machine is changed.
-pub(super) fn check(given: &Given, bridge: Option<&Bridge>) -> Result<(), Failure> {
+pub(super) fn check(given: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
     if let Some(range) = wanted(&given.server_addresses) {
         let read = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
         read.and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
@@ -71,7 +71,7 @@ impl Steps<'_> {
         option: &Option<String>,
         step: impl Fn(&mut Self) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        if !self.dialogue.asks(option) {
+        if !self.prompter.asks(option) {
             return if wanted(option).is_some() { step(self) } else { Ok(()) };
         }
         for _ in 0..MAX_TRIES {
@@ -99,7 +99,7 @@ impl Steps<'_> {
         let question =
             format!("Free addresses for servers in {} (FIRST-LAST)", answers::ranges(&bridge.subnets));
         let read = answers::optional(|answer| answers::server_addresses(answer, &bridge.subnets));
-        let Some((subnet, give)) = self.dialogue.answer(option, &question, "none", read)? else {
+        let Some((subnet, give)) = self.prompter.answer(option, &question, "none", read)? else {
             return Ok(());
         };
         let form = PostVpsNetwork {
@@ -121,7 +121,7 @@ impl Steps<'_> {
         }
         let (question, read) =
             ("Your e-mail address, to sign in and to get alerts", answers::optional(answers::email));
-        let Some(email) = self.dialogue.answer(("--admin", &self.given.admin), question, "none", read)?
+        let Some(email) = self.prompter.answer(("--admin", &self.given.admin), question, "none", read)?
         else {
             return Ok(());
         };
@@ -146,7 +146,7 @@ impl Steps<'_> {
     }
 
     fn mail(&mut self) -> Result<(), Failure> {
-        let Self { given, dialogue, host, .. } = *self;
+        let Self { given, prompter, host, .. } = *self;
         let alerts = get::<Readiness>(host, "/readiness")?.alerts;
         if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
             return kept(&given.mail_server, "its mail server", "mail");
@@ -154,23 +154,23 @@ impl Steps<'_> {
         let (question, read) =
             ("Mail server for alerts (NAME or NAME:PORT)", answers::optional(answers::mail_server));
         let Some((name, port)) =
-            dialogue.answer(("--mail-server", &given.mail_server), question, "none", read)?
+            prompter.answer(("--mail-server", &given.mail_server), question, "none", read)?
         else {
             return Ok(());
         };
         let read = answers::optional(answers::text);
         let user =
-            dialogue.answer(("--mail-user", &given.mail_user), "Account at the mail server", "none", read)?;
+            prompter.answer(("--mail-user", &given.mail_user), "Account at the mail server", "none", read)?;
         let password = match (&user, given.mail_password_file.as_deref()) {
             (None, _) => None,
-            (Some(_), None) if dialogue == Dialogue::Silent => {
+            (Some(_), None) if prompter == Prompter::Silent => {
                 return Err(wrong("--mail-user", "it needs --mail-password-file FILE"));
             }
             (Some(_), file) => Some(secret::read("mail password", file)?),
         };
         let to = first_administrator(host)?.map(|user| user.email);
         let usual = user.iter().chain(&to).find(|address| address.contains('@')).map_or("", String::as_str);
-        let from = dialogue.answer(
+        let from = prompter.answer(
             ("--mail-from", &given.mail_from),
             "Sender of the mails",
             usual,
@@ -199,7 +199,7 @@ impl Steps<'_> {
     }
 
     fn backups(&mut self) -> Result<(), Failure> {
-        let Self { given, dialogue, host, .. } = *self;
+        let Self { given, prompter, host, .. } = *self;
         let defaults = get::<Readiness>(host, "/readiness")?.defaults;
         if let Some(dataset) = defaults.backup {
             return kept(&given.backup, &format!("its backups in {dataset}"), "readiness defaults");
@@ -213,7 +213,7 @@ impl Steps<'_> {
         }
         let (question, read) =
             ("Repository for backups (s3:URL/BUCKET or rest:URL)", answers::optional(answers::text));
-        let Some(location) = dialogue.answer(("--backup", &given.backup), question, "none", read)? else {
+        let Some(location) = prompter.answer(("--backup", &given.backup), question, "none", read)? else {
             return Ok(());
         };
         let is_there =
@@ -231,7 +231,7 @@ impl Steps<'_> {
     fn add_dataset(&mut self, location: &str) -> Result<(), Failure> {
         let mut variables = match &self.given.backup_env_file {
             Some(file) => env_file::read(file)?,
-            None if self.dialogue == Dialogue::Terminal => ask_for_keys(location)?,
+            None if self.prompter == Prompter::Terminal => ask_for_keys(location)?,
             None => BTreeMap::new(),
         };
         let form = PostDataset {
@@ -270,7 +270,7 @@ pub(super) fn take_time_zone(host: &Host, outcome: &mut Outcome) -> Result<(), F
 }
 
 /// Prints a one-time password, unless an administrator can sign in or has just got a link.
-pub(super) fn show_way_in(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+pub(super) fn print_first_sign_in(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
     let has_link = outcome.members.contains_key("password_link");
     if !has_link && !first_administrator(host)?.is_some_and(|user| user.has_password) {
         let OneTimePassword { password } = send_empty(host, "POST", "/one-time-passwords")?;

@@ -5,10 +5,10 @@
 use api_types::compute::{Home, PutHome};
 use log_format::event::Country;
 
-use super::arguments::Given;
-use super::dialogue::Dialogue;
+use super::arguments::SetupOptions;
+use super::prompter::Prompter;
 use super::{Outcome, answers};
-use crate::ask::{get, send};
+use crate::requests::{get, send};
 use crate::{Failure, Host};
 
 /// The table of tzdata that names one country for each zone.
@@ -16,8 +16,8 @@ const ZONES: &str = "/usr/share/zoneinfo/zone.tab";
 
 /// Without the option, only a cluster that is being made is asked, and only if there is a proposal.
 pub(super) fn take(
-    given: &Given,
-    dialogue: Dialogue,
+    given: &SetupOptions,
+    prompter: Prompter,
     is_new: bool,
     host: &Host,
     outcome: &mut Outcome,
@@ -33,10 +33,10 @@ pub(super) fn take(
         );
     }
     // A script for 0.1.0 does not expect this question.
-    let dialogue = if dialogue == Dialogue::Piped { Dialogue::Silent } else { dialogue };
+    let prompter = if prompter == Prompter::Piped { Prompter::Silent } else { prompter };
     let option = ("--home-country", &given.home_country);
     let question = "Country in which calls are domestic, against toll fraud";
-    let Some(country) = dialogue.answer(option, question, usual, answers::optional(country))? else {
+    let Some(country) = prompter.answer(option, question, usual, answers::optional(country))? else {
         return Ok(());
     };
     send::<Home>(host, "PUT", "/calls/home", &PutHome { country: country.to_string() })?;

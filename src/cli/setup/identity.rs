@@ -14,8 +14,8 @@ use ipnet::IpNet;
 use log_format::ids::ClusterId;
 
 use super::answers::{self, Cluster, Invitation};
-use super::arguments::{Arguments, Given};
-use super::dialogue::{Dialogue, MAX_TRIES, ask, too_many, wrong};
+use super::arguments::{Arguments, SetupOptions};
+use super::prompter::{Prompter, MAX_TRIES, ask, too_many, wrong};
 use super::machine;
 use crate::cluster::enrol;
 use crate::{Failure, secret};
@@ -36,21 +36,21 @@ impl Identity {
     /// `choose_bridge` gives the bridge of the servers, which is then the device to watch.
     pub(super) fn ask(
         Arguments { given, console_port, .. }: &Arguments,
-        dialogue: Dialogue,
+        prompter: Prompter,
         choose_bridge: impl FnOnce() -> Result<Option<String>, Failure>,
     ) -> Result<Self, Failure> {
         let invitation = invitation(given)?;
-        let cluster = match dialogue {
+        let cluster = match prompter {
             _ if invitation.is_some() => Cluster::Join,
             _ if given.new => Cluster::New,
-            Dialogue::Terminal if given.witness => Cluster::Join,
+            Prompter::Terminal if given.witness => Cluster::Join,
             _ if given.witness => {
                 return Err(Failure::Usage("a witness joins a cluster; add --join".to_owned()));
             }
-            Dialogue::Silent => {
+            Prompter::Silent => {
                 return Err(Failure::Usage("add --new on the first host, or --join on another".to_owned()));
             }
-            Dialogue::Terminal | Dialogue::Piped => {
+            Prompter::Terminal | Prompter::Piped => {
                 ask("Start a new cluster, or join one? (new, join)", "new", answers::cluster)?
             }
         };
@@ -58,18 +58,18 @@ impl Identity {
         present.sort_by_key(|device| device.name == LXC_BRIDGE);
         let machine = system::machine_name().to_ascii_lowercase();
         let usual = machine.split('.').next().filter(|name| config::is_name(name)).unwrap_or_default();
-        let name = dialogue.answer(("--name", &given.name), "Name of this host", usual, answers::name)?;
+        let name = prompter.answer(("--name", &given.name), "Name of this host", usual, answers::name)?;
         let first = present.iter().find_map(|device| device.addresses.first());
         let usual = first.map(ToString::to_string).unwrap_or_default();
         let question = "Address on which other hosts and browsers reach this host";
         let read = |answer: &str| answers::own_address(answer, &present, *console_port);
-        let address = dialogue.answer(("--address", &given.address), question, &usual, read)?;
+        let address = prompter.answer(("--address", &given.address), question, &usual, read)?;
         // A witness has no servers and protects nothing.
-        let (bridge, dialogue) =
-            if given.witness { (None, Dialogue::Silent) } else { (choose_bridge()?, dialogue) };
+        let (bridge, prompter) =
+            if given.witness { (None, Prompter::Silent) } else { (choose_bridge()?, prompter) };
         let holder = present.iter().find(|device| !given.witness && device.addresses.contains(&address.ip()));
         let usual = bridge.clone().or(holder.map(|device| device.name.clone())).unwrap_or("none".to_owned());
-        let about_devices = if bridge.is_some() { Dialogue::Silent } else { dialogue };
+        let about_devices = if bridge.is_some() { Prompter::Silent } else { prompter };
         present.extend(bridge.map(|name| firewall::Device {
             name,
             addresses: Vec::new(),
@@ -80,10 +80,10 @@ impl Identity {
         let devices = about_devices.answer(("--devices", &given.devices), question, &usual, read)?;
         let question = "Your own networks, which this host never blocks (offices, carriers, monitoring)";
         let own_networks =
-            dialogue.answer(("--own-networks", &given.own_networks), question, "none", answers::networks)?;
+            prompter.answer(("--own-networks", &given.own_networks), question, "none", answers::networks)?;
         // Other hosts get this answer with the first one's line.
-        let is_asked = dialogue == Dialogue::Terminal && cluster == Cluster::New && machine::has("restic");
-        let about_backups = if is_asked { dialogue } else { Dialogue::Silent };
+        let is_asked = prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
+        let about_backups = if is_asked { prompter } else { Prompter::Silent };
         let (option, question) =
             (("--outside-allow", &given.outside_allow), "Backup server's IP address, if it is a private one");
         let outside_allow = about_backups.answer(option, question, "none", answers::networks)?;
@@ -110,7 +110,7 @@ impl Identity {
 }
 
 /// Refuses options that describe another host than the one that is set up.
-pub(super) fn compare(given: &Given, config: &Config) -> Result<(), Failure> {
+pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failure> {
     let refuse = |what: String| {
         let advice = "to begin again, remove it from its cluster and purge the package";
         Err(Failure::Refused(format!("this machine is the host {} already, {what}; {advice}", config.name)))
@@ -138,7 +138,7 @@ pub(super) fn compare(given: &Given, config: &Config) -> Result<(), Failure> {
         ),
         ("--outside-allow", &given.outside_allow, "outside.allow", Vec::from_iter(&config.outside.allow)),
     ] {
-        let networks = Dialogue::Silent.answer((option, value), "", "none", answers::networks)?;
+        let networks = Prompter::Silent.answer((option, value), "", "none", answers::networks)?;
         if !networks.iter().all(|network| present.contains(&network)) {
             eprintln!("warning: {option} is for a new host; change {key} in this one's configuration");
         }
@@ -146,7 +146,7 @@ pub(super) fn compare(given: &Given, config: &Config) -> Result<(), Failure> {
     Ok(())
 }
 
-fn invitation(given: &Given) -> Result<Option<Invitation>, Failure> {
+fn invitation(given: &SetupOptions) -> Result<Option<Invitation>, Failure> {
     let in_file = given.join_file.as_deref().map(|file| secret::read("value of --join", Some(file)));
     let line = in_file.transpose()?.or_else(|| given.join.clone());
     line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason))).transpose()

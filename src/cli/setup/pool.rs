@@ -12,8 +12,8 @@ use anyhow::{Context, ensure};
 use api_types::compute::{HostStorage, Pool, PostPool, VpsTaskStarted};
 use engine_protocol::POOL_LABEL;
 
-use super::arguments::{Given, wanted};
-use super::dialogue::Dialogue;
+use super::arguments::{SetupOptions, wanted};
+use super::prompter::Prompter;
 use super::disks::Disk;
 use super::{Outcome, answers, machine};
 use crate::compute::adoption::adopt_again;
@@ -21,7 +21,7 @@ use crate::compute::get_items;
 use crate::compute::storage::ensure_engine_service_runs;
 use crate::compute::tasks::wait_until_task_ends;
 use crate::print::plain;
-use crate::{Failure, Host, ask};
+use crate::{Failure, Host, requests};
 
 const MOUNT: &str = "/srv/palisade";
 /// Below the mount, so that without its disk the pool is missing, and does not look empty.
@@ -37,12 +37,12 @@ pub(super) enum Disks {
     Ours(Vec<Disk>),
 }
 
-pub(super) fn choose(given: &Given, dialogue: Dialogue) -> Result<Disks, Failure> {
+pub(super) fn choose(given: &SetupOptions, prompter: Prompter) -> Result<Disks, Failure> {
     let ours = ours();
     if given.erase_disks.is_none() && !ours.is_empty() {
         return Ok(Disks::Ours(ours));
     }
-    if dialogue.asks(&given.erase_disks) {
+    if prompter.asks(&given.erase_disks) {
         if !machine::can_run_servers() {
             return Ok(Disks::None);
         }
@@ -55,7 +55,7 @@ pub(super) fn choose(given: &Given, dialogue: Dialogue) -> Result<Disks, Failure
     }
     let read = |answer: &str| read(answer, &ours).map_err(|error| format!("{error:#}"));
     let question = "Disks to ERASE for the servers (type their names)";
-    dialogue.answer(("--erase-disks", &given.erase_disks), question, "none", read)
+    prompter.answer(("--erase-disks", &given.erase_disks), question, "none", read)
 }
 
 fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
@@ -95,20 +95,20 @@ fn common_uuid(disks: &[Disk]) -> Option<String> {
 /// Gives a host its first pool. `chosen` is `None` if the question is still open.
 pub(super) fn make(
     chosen: Option<Disks>,
-    given: &Given,
+    given: &SetupOptions,
     host: &Host,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     if let Some(pool) = of(host)? {
         if wanted(&given.erase_disks).is_some()
-            && matches!(choose(given, Dialogue::Silent)?, Disks::ToErase(_))
+            && matches!(choose(given, Prompter::Silent)?, Disks::ToErase(_))
         {
             let advice = "`palisade storage init` adds another";
             return Err(Failure::Refused(format!("this host has the pool {}; {advice}", plain(&pool.name))));
         }
         return Ok(());
     }
-    let disks = match chosen.map_or_else(|| choose(given, Dialogue::of(given)), Ok)? {
+    let disks = match chosen.map_or_else(|| choose(given, Prompter::of(given)), Ok)? {
         Disks::None => {
             println!("This host has no pool, so it runs no servers; `palisade storage init` makes one.");
             return Ok(());
@@ -140,7 +140,7 @@ pub(super) fn make(
     }
     wait_until_heard(host)?;
     let form = PostPool { path: Some(POOL.to_owned()), ..PostPool::default() };
-    let started: VpsTaskStarted = ask::send(host, "POST", "/storage/pools", &form)?;
+    let started: VpsTaskStarted = requests::send(host, "POST", "/storage/pools", &form)?;
     started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     outcome.changed(format!("made the pool in {POOL}"));
     wait_until_listed(host)

@@ -11,7 +11,7 @@ use serde::de::IgnoredAny;
 use crate::client::{escaped, named};
 use crate::print::{self, or_never, plain};
 use crate::table::{Table, all_pages, joined};
-use crate::{Failure, Format, Host, ask, output, secret};
+use crate::{Failure, Format, Host, requests, output, secret};
 
 const TABLE: Table<access::User, 8> = Table {
     headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "CUSTOMERS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
@@ -142,7 +142,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Activate(user) => user.set_status(UserStatus::Active, "is active")?,
         Command::Remove(user) => user.delete("", "is removed, with all sessions and tokens")?,
         Command::Link { mail, user } => {
-            let UserWritten { link, .. } = ask::send_empty(&user.host, "POST", &user.path("/password-link"))?;
+            let UserWritten { link, .. } = requests::send_empty(&user.host, "POST", &user.path("/password-link"))?;
             let link = link.context("the host's answer has no link")?;
             user.print_link(&link, mail.then(|| user.mail_login(Some(&link))))?;
         }
@@ -152,7 +152,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn show(user: &User) -> Result<(), Failure> {
-    TABLE.print_one(&ask::get(&user.host, &user.path(""))?);
+    TABLE.print_one(&requests::get(&user.host, &user.path(""))?);
     Ok(())
 }
 
@@ -166,7 +166,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         password: password_stdin.then(secret::password).transpose()?,
         ..contact.form().into()
     };
-    let answer: UserWritten = ask::send(&user.host, "POST", "/users", &body)?;
+    let answer: UserWritten = requests::send(&user.host, "POST", "/users", &body)?;
     let mailed = (!no_mail).then(|| user.mail_login(answer.link.as_ref()));
     let Some(link) = &answer.link else {
         println!("added {}", summary(&answer));
@@ -197,7 +197,7 @@ impl User {
     }
 
     fn change(&self, body: &PutUser) -> Result<UserWritten, Failure> {
-        ask::send(&self.host, "PUT", &self.path(""), body)
+        requests::send(&self.host, "PUT", &self.path(""), body)
     }
 
     fn set_status(&self, status: UserStatus, state: &str) -> Result<(), Failure> {
@@ -207,7 +207,7 @@ impl User {
     }
 
     fn delete(&self, below: &str, state: &str) -> Result<(), Failure> {
-        ask::send_empty::<Written>(&self.host, "DELETE", &self.path(below))?;
+        requests::send_empty::<Written>(&self.host, "DELETE", &self.path(below))?;
         self.report(state);
         Ok(())
     }
@@ -218,7 +218,7 @@ impl User {
 
     fn mail_login(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
         let body = PostLoginMail { link: link.map(|link| link.path.clone()) };
-        ask::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
+        requests::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
     }
 
     /// Standard output has only the link, for scripts. The user exists even if no mail goes out.

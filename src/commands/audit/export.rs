@@ -10,7 +10,7 @@ use api_types::access::Me;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cli::output::{self, Lines};
-use cli::{Failure, Host, ask, block_on, checked};
+use cli::{Failure, Host, requests, block_on, checked};
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::LogView;
@@ -84,7 +84,7 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn may_prove(host: &Host) -> Result<bool, Failure> {
-    let has_all = ask::get::<Me>(host, "/me")?.all_partitions;
+    let has_all = requests::get::<Me>(host, "/me")?.all_partitions;
     if !has_all {
         eprintln!("these are the records of your customers; their proof needs a user with all customers");
     }

@@ -2,9 +2,9 @@
 
 use api_types::access::{AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditTarget};
 use clap::Args;
-use cli::ask::Received;
+use cli::requests::Received;
 use cli::print::{or_never, plain};
-use cli::{Failure, Format, Host, ask, output};
+use cli::{Failure, Format, Host, requests, output};
 use log_format::ids::LogIndex;
 
 use super::search::Search;
@@ -41,7 +41,7 @@ pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Resu
     let (mut search, mut shown) = (search.clone(), 0);
     loop {
         let path = format!("/audit?{}&per={}", search.parameters(), PAGE.min(limit - shown));
-        let page: AuditRecordList<Received<AuditRecord>> = ask::get(host, &path)?;
+        let page: AuditRecordList<Received<AuditRecord>> = requests::get(host, &path)?;
         for record in &page.items {
             match format {
                 Format::Json => output::item(record),

@@ -12,7 +12,7 @@ use api_types::compute::{
     Dataset, Image, Partition, Schedule, ScheduleKind, Site, Template, Vps, VpsNetwork, VpsTask,
 };
 use clap::{Args, Command, FromArgMatches};
-use cli::ask::get;
+use cli::requests::get;
 use cli::table::all_pages;
 use cli::{Failure, Host};
 use serde::de::DeserializeOwned;

@@ -15,7 +15,7 @@ use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
 use super::super::copy::{interrupted, send_stream};
-use super::super::{resource_path, shown, submit_empty, switch, tasks};
+use super::super::{resource_path, display, submit_empty, switch, tasks};
 use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
@@ -24,7 +24,7 @@ use super::survey::{Survey, removals_text};
 use super::{OldMachineDefaults, Import, placement};
 use crate::client::escaped;
 use crate::print::{counted, plain};
-use crate::progress::{Counted, clear_status_line};
+use crate::progress::{ProgressWriter, clear_status_line};
 use crate::{Failure, Host, block_on, checked};
 
 /// A server gets the memory of its old machine, rounded up to a multiple of this.
@@ -119,7 +119,7 @@ impl<'a> Source<'a> {
             out.write_all(&start)?;
             record.write(&interfaces, out)?;
             let total = pass.bytes.saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
-            old.pack(&pass.sent, &mut Counted::new(out, "importing", Some(total)))
+            old.pack(&pass.sent, &mut ProgressWriter::new(out, "importing", Some(total)))
         };
         let answer = block_on(send_stream(host, request, &self.old.name(), copy));
         clear_status_line();
@@ -180,7 +180,7 @@ pub(super) struct FirstPass {
 pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
     let vps = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
-    println!("{}, with {} of memory", shown::format_location(&vps), format_bytes(vps.memory_bytes));
+    println!("{}, with {} of memory", display::format_location(&vps), format_bytes(vps.memory_bytes));
     let name = plain(&vps.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;
@@ -302,6 +302,6 @@ pub(super) fn start(Import { host, no_start, .. }: &Import, name: &str) -> Resul
     if !no_start {
         submit_empty(host, "POST", &format!("{}/start", resource_path("vps", name)))?;
     }
-    println!("{}", shown::format_location(&shown::wait_until_settled(host, name)?));
+    println!("{}", display::format_location(&display::wait_until_settled(host, name)?));
     Ok(())
 }

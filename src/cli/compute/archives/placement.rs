@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use super::super::{get_items, resource_path};
 use super::Import;
 use super::facts::Facts;
-use crate::ask::get;
+use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Host, block_on, checked};
 

@@ -13,7 +13,7 @@ use anyhow::{Context, anyhow};
 use api_types::compute::{PatchVps, Point, PostVpsSnapshot, PostVpsStop, Vps, VpsTaskStarted};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::super::{exec, resource_path, shown, submit, submit_empty, switch, tasks};
+use super::super::{exec, resource_path, display, submit, submit_empty, switch, tasks};
 use super::guard::{Guard, START_TIME, Secrets, shared_address};
 use super::old_machine::OldMachine;
 use super::passes::{Source, advice_for_silent_copy};
@@ -21,7 +21,7 @@ use super::script::GUARD_FOLDER;
 use super::survey::advice_for_lost;
 use super::trial::{Finding, Trial};
 use super::{Import, placement};
-use crate::ask::{send, send_empty};
+use crate::requests::{send, send_empty};
 use crate::print::{self, plain};
 use crate::table::all_pages;
 use crate::{Failure, Host, output};
@@ -210,7 +210,7 @@ impl Switch<'_> {
         let old = self.old();
         if let Ok(vps) = placement::read_server(self.host, &self.vps.name) {
             output::push("servers", &vps);
-            say(&format!("{}, and has passed its health check", shown::format_location(&vps)));
+            say(&format!("{}, and has passed its health check", display::format_location(&vps)));
         }
         if is_reachable && self.source.old.order("off").is_ok() {
             return self.await_silence();
@@ -246,7 +246,7 @@ impl Switch<'_> {
         let form = PostVpsStop { grace_seconds: Some(GRACE_SECONDS), ..PostVpsStop::default() };
         let stopped =
             submit(self.host, "POST", &format!("{}/stop", resource_path("vps", &self.vps.name)), &form)
-                .and_then(|()| shown::wait_until_settled(self.host, &self.vps.name));
+                .and_then(|()| display::wait_until_settled(self.host, &self.vps.name));
         if let Err(failure) = stopped {
             let advice = format!("{} returns only after `palisade server stop {name}`", self.old());
             return anyhow!("{why}. {name} could not be stopped: {}; {advice}", describe(&failure)).into();

@@ -13,7 +13,7 @@ use api_types::compute::{AudioStream, CallLeg, CallRecord, CallState, CallTrace,
 use clap::Args;
 
 use super::{Scope, mos_cell, print_gaps};
-use crate::ask::{block_on, checked, get};
+use crate::requests::{block_on, checked, get};
 use crate::compute::{format_time, query_string};
 use crate::print::{counted, or_dash, plain};
 use crate::table::Table;

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use super::SiteArguments;
 use crate::Failure;
-use crate::ask::send;
+use crate::requests::send;
 use crate::client::named;
 use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
-use crate::compute::{short_id, shown, switch};
+use crate::compute::{short_id, display, switch};
 use crate::print::{counted, plain};
 
 #[derive(Subcommand)]
@@ -83,7 +83,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Failback { chosen, to } => {
             let started = chosen.start("failback", &PostSiteServers { to: to.clone(), ..chosen.form() })?;
             chosen.follow("failback", &started, |task| {
-                shown::wait_and_print_location(&chosen.site.host, task)?;
+                display::wait_and_print_location(&chosen.site.host, task)?;
                 if let Some(label) =
                     task.label.as_ref().filter(|_| task.steps.contains(&TaskStep::LastSnapshot))
                 {
@@ -112,8 +112,8 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
         println!("attention: a part of the allowlist of {name} does not apply here: {}", plain(problem));
     }
     let followed = chosen.follow("takeover", &started, |task| {
-        let vps = shown::wait_until_settled(&chosen.site.host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
-        println!("{}", shown::format_location(&vps));
+        let vps = display::wait_until_settled(&chosen.site.host, task.vps.as_ref().map_or("-", |vps| &vps.id))?;
+        println!("{}", display::format_location(&vps));
         started.changes.iter().filter(|change| change.vps.id == vps.id).for_each(print_change);
         crate::compute::forwards::print_lost(vps.lost.as_ref());
         runs_any = true;

@@ -7,7 +7,7 @@ use anyhow::Context;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{QueueSelector, tcflush};
 
-use super::arguments::Given;
+use super::arguments::SetupOptions;
 use crate::Failure;
 use crate::print::plain;
 
@@ -18,7 +18,7 @@ const LONGEST: u64 = 16_384;
 pub(super) const INPUT_ENDED: &str = "the input ended before the last question; setup is not finished";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Dialogue {
+pub(super) enum Prompter {
     /// A person answers what has no option.
     Terminal,
     /// A script for release 0.1.0 answers that release's questions, in their order.
@@ -30,11 +30,11 @@ pub(super) enum Dialogue {
 /// The name of a question's option, and its value.
 pub(super) type Flag<'a> = (&'a str, &'a Option<String>);
 
-impl Dialogue {
-    pub(super) fn of(given: &Given) -> Self {
+impl Prompter {
+    pub(super) fn of(given: &SetupOptions) -> Self {
         if io::stdin().is_terminal() && !given.no_questions {
             Self::Terminal
-        } else if *given == Given::default() {
+        } else if *given == SetupOptions::default() {
             Self::Piped
         } else {
             Self::Silent

@@ -61,13 +61,13 @@ pub fn confirm_harm() {
 
 /// Sends a change. With `--confirm` it is repeated if the host names a harm, so only routes that
 /// know the parameter get it.
-fn confirming(path: &str, ask: impl Fn(&str) -> Result<Answer, Failure>) -> Result<Answer, Failure> {
-    let answer = ask(path)?;
+fn confirming(path: &str, requests: impl Fn(&str) -> Result<Answer, Failure>) -> Result<Answer, Failure> {
+    let answer = requests(path)?;
     if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
         return Ok(answer);
     }
     let separator = if path.contains('?') { '&' } else { '?' };
-    ask(&format!("{path}{separator}confirm=true"))
+    requests(&format!("{path}{separator}confirm=true"))
 }
 
 /// Sends a change. Its answer becomes a part of the command's result; with `IgnoredAny` as `T` it

@@ -14,7 +14,7 @@ use super::{
     format_optional_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -212,11 +212,11 @@ fn copy_rows(vps: &Vps) -> Vec<(&str, String)> {
 }
 
 pub(super) fn print_vps_details(
-    shown: &VpsWithUsage,
+    display: &VpsWithUsage,
     visits: Option<&VpsPortVisits>,
     test_calls: Vec<(&'static str, String)>,
 ) {
-    let VpsWithUsage { vps, storage, load, survival } = shown;
+    let VpsWithUsage { vps, storage, load, survival } = display;
     let some = |count: Option<u64>, after: &str| {
         count.map(|count| format!(", {} {after}", format_bytes(count))).unwrap_or_default()
     };

@@ -4,7 +4,7 @@ use api_types::List;
 use api_types::compute::{Site, SitePoint, SitePoints, SiteRole, SiteServer};
 use engine_protocol::format_bytes;
 
-use crate::ask::{Received, get};
+use crate::requests::{Received, get};
 use crate::compute::{
     WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text, resource_path,
     short_id, text_or_empty,

@@ -12,7 +12,7 @@ use ipnet::IpNet;
 use log_format::event::AddressList;
 
 use super::{format_time, resource_path, submit, text_or_empty};
-use crate::ask::{Received, get, send};
+use crate::requests::{Received, get, send};
 use crate::client::named;
 use crate::print::{blocked_part, plain};
 use crate::table::{Table, all_pages};
@@ -57,13 +57,13 @@ const ENTRY_TABLE: Table<PartitionListEntry, 3> = Table {
 /// The option that narrows a command to one customer.
 #[derive(Args)]
 #[group(skip)]
-pub struct Within {
+pub struct CustomerScope {
     /// Only for the systems of this customer
     #[arg(long = "customer", value_name = "NAME", value_parser = named)]
     partition: Option<String>,
 }
 
-impl Within {
+impl CustomerScope {
     /// The customer, if one is named.
     pub fn at<'a>(&'a self, host: &'a Host) -> Option<Partition<'a>> {
         self.partition.as_deref().map(|name| Partition { host, name })

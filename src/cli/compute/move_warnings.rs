@@ -8,7 +8,7 @@ use api_types::compute::{Follows, MoveWarningCode, PostVps, Vps, VpsNetwork};
 
 use super::resource_path;
 use super::snapshots::confirm;
-use crate::ask::get;
+use crate::requests::get;
 use crate::print::plain;
 use crate::table::all_pages;
 use crate::{Failure, Host};
