@@ -633,9 +633,9 @@ fn a_device_that_appears_later_is_protected_by_the_next_convergence() {
 }
 
 /// A reproducible pseudo-random sequence (xorshift).
-struct Draw(u64);
+struct Prng(u64);
 
-impl Draw {
+impl Prng {
     fn below(&mut self, end: u32) -> u32 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -682,7 +682,7 @@ fn single_changes_and_converging_lead_to_the_same_sets() {
     isolated(TEST, |_| {
         let mut firewall = open();
         let mut desired = Desired::default();
-        let mut draw = Draw(0x2545_f491_4f6c_dd1d);
+        let mut draw = Prng(0x2545_f491_4f6c_dd1d);
         let mut moved = 0;
         for round in 0..100 {
             let count = draw.below(8) + 1;

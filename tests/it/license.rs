@@ -21,48 +21,48 @@ const SILENT: &str = "silent";
 
 #[test]
 fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
-    let mut site = Site::start();
-    assert!(site.run(&["license", "show"]).1.starts_with("no licence"));
-    site.update(&[], 3, "the cluster has no licence and needs none");
-    site.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
+    let mut fixture = LicenseFixture::start();
+    assert!(fixture.run(&["license", "show"]).1.starts_with("no licence"));
+    fixture.update(&[], 3, "the cluster has no licence and needs none");
+    fixture.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
 
-    let first = site.issue("ours", KEY, ("3", "2200-01-01"));
-    let said = site.update(&["d14d7d0e"], 0, "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC");
+    let first = fixture.issue("ours", KEY, ("3", "2200-01-01"));
+    let said = fixture.update(&["d14d7d0e"], 0, "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC");
     assert!(said.starts_with("* Applying license on host1 ...\n* Reloading license on host"), "{said}");
-    let renewed = site.issue("ours", KEY, ("4", "2201-01-01"));
-    site.update(&[], 0, "host limit 4, expires 2201-01-01");
-    site.update(&[], 0, "licence D14D7D0E is up to date");
+    let renewed = fixture.issue("ours", KEY, ("4", "2201-01-01"));
+    fixture.update(&[], 0, "host limit 4, expires 2201-01-01");
+    fixture.update(&[], 0, "licence D14D7D0E is up to date");
 
-    site.publish(&renewed.replace(":4,", ":40,"));
-    site.update(&[], 3, "the licence's signature is invalid");
-    site.issue("theirs", KEY, ("40", "2201-01-01"));
-    site.update(&[], 3, "not by the cluster's authority");
-    site.issue("ours", KEY, ("4", "2020-01-01"));
-    site.update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
-    site.publish(&first);
-    site.update(&[], 3, "the licence is older than the one in force");
-    fs::write(site.served().join(SILENT), "").unwrap();
-    site.update(&[], 1, "nothing was changed: the licence server does not answer");
-    assert!(site.run(&["license", "show"]).1.contains("host limit   4 (2 in use)"));
+    fixture.publish(&renewed.replace(":4,", ":40,"));
+    fixture.update(&[], 3, "the licence's signature is invalid");
+    fixture.issue("theirs", KEY, ("40", "2201-01-01"));
+    fixture.update(&[], 3, "not by the cluster's authority");
+    fixture.issue("ours", KEY, ("4", "2020-01-01"));
+    fixture.update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
+    fixture.publish(&first);
+    fixture.update(&[], 3, "the licence is older than the one in force");
+    fs::write(fixture.served().join(SILENT), "").unwrap();
+    fixture.update(&[], 1, "nothing was changed: the licence server does not answer");
+    assert!(fixture.run(&["license", "show"]).1.contains("host limit   4 (2 in use)"));
 
     // Without a server, and as Windows saves it.
-    let saved = site.folder.path().join("saved.txt");
+    let saved = fixture.folder.path().join("saved.txt");
     fs::write(&saved, format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n"))).unwrap();
-    site.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");
+    fixture.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");
 
-    fs::remove_file(site.served().join(SILENT)).unwrap();
-    site.issue("ours", OTHER, ("1", "2200-01-01"));
-    site.update(&[OTHER], 0, "warning: the cluster has 2 hosts and the host limit is 1");
-    let (code, said) = site.join();
+    fs::remove_file(fixture.served().join(SILENT)).unwrap();
+    fixture.issue("ours", OTHER, ("1", "2200-01-01"));
+    fixture.update(&[OTHER], 0, "warning: the cluster has 2 hosts and the host limit is 1");
+    let (code, said) = fixture.join();
     assert!(code == 3 && said.contains("host limit of 1 is reached"), "{code}: {said}");
-    site.cluster.wait_for_leader(1);
-    assert!(site.cluster.says(1, &["license", "show"]).contains(OTHER));
-    site.cluster.wait_for_one_state();
+    fixture.cluster.wait_for_leader(1);
+    assert!(fixture.cluster.says(1, &["license", "show"]).contains(OTHER));
+    fixture.cluster.wait_for_one_state();
 
-    site.run(&["license", "remove"]);
-    site.cluster.wait_for_leader(0);
-    assert!(site.run(&["license", "show"]).1.starts_with("no licence"));
-    let dump = site.cluster.dump(0);
+    fixture.run(&["license", "remove"]);
+    fixture.cluster.wait_for_leader(0);
+    assert!(fixture.run(&["license", "show"]).1.starts_with("no licence"));
+    let dump = fixture.cluster.dump(0);
     assert_eq!((dump.matches("LicenseApplied").count(), dump.matches("LicenseRemoved").count()), (4, 1));
 }
 
@@ -79,13 +79,13 @@ fn a_server_on_this_machine_needs_an_entry_in_outside_allow() {
 }
 
 /// Two hosts, a licence server, and the folder of its issuer.
-struct Site {
+struct LicenseFixture {
     cluster: Cluster,
     folder: Scratch,
     blocked: u8,
 }
 
-impl Site {
+impl LicenseFixture {
     fn start() -> Self {
         let (mut cluster, folder) = (Cluster::make(2), Scratch::new("license"));
         let server = serve(folder.path().join("licenses"));

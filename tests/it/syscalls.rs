@@ -43,7 +43,7 @@ const FAULTS: [&str; 3] = ["error=EIO", "error=ENOSPC", "signal=KILL"];
 
 /// A system call that fails. strace counts the calls of each thread separately.
 #[derive(Debug, Clone, Copy)]
-struct Point {
+struct FaultPoint {
     call: &'static str,
     fault: &'static str,
     when: usize,
@@ -89,7 +89,7 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
     assert!(0 < sum(|counts| counts.ended), "no failure ended a host");
 }
 
-fn all_points() -> Vec<Point> {
+fn all_points() -> Vec<FaultPoint> {
     let serving = |call, last| (1..=last).map(move |when| (call, when, Log::Kept));
     let fresh = |call| FRESH.map(|when| (call, when, Log::Fresh));
     let calls = serving("pwrite64", LAST)
@@ -99,18 +99,18 @@ fn all_points() -> Vec<Point> {
         .chain(fresh("pwrite64"))
         .chain(fresh("fdatasync"));
     calls
-        .flat_map(|(call, when, log)| FAULTS.map(|fault| Point { call, fault, when, log }))
+        .flat_map(|(call, when, log)| FAULTS.map(|fault| FaultPoint { call, fault, when, log }))
         .filter(|point| point.fault != "error=ENOSPC" || point.call != "fdatasync" || point.when % 3 == 0)
         .collect()
 }
 
-fn chosen(points: Vec<Point>) -> Vec<Point> {
+fn chosen(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
     let wanted = std::env::var("PALISADE_FAULT_POINTS").map_or(FEW, |wanted| wanted.parse().unwrap());
     let step = (points.len() / wanted.clamp(1, points.len())).max(1);
     points.into_iter().step_by(step).collect()
 }
 
-fn try_points(points: &Mutex<impl Iterator<Item = Point>>) -> Counts {
+fn try_points(points: &Mutex<impl Iterator<Item = FaultPoint>>) -> Counts {
     let mut writer = WritingHost { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
     let mut counts = Counts::default();
     loop {
@@ -140,7 +140,7 @@ struct WritingHost {
 
 impl WritingHost {
     /// Returns whether the failure ended the host.
-    fn try_point(&mut self, point: Point) -> bool {
+    fn try_point(&mut self, point: FaultPoint) -> bool {
         if point.log == Log::Kept && self.written == 0 {
             self.prepare();
         }
@@ -170,7 +170,7 @@ impl WritingHost {
         names.filter(|name| name.starts_with("spare-") && name.ends_with(".zero")).count()
     }
 
-    fn under_strace(&self, Point { call, fault, when, log: _ }: Point) -> Command {
+    fn under_strace(&self, FaultPoint { call, fault, when, log: _ }: FaultPoint) -> Command {
         let serve = self.cluster.serve(0);
         let mut strace = Command::new("strace");
         // With -D, the host is this process's child, and strace is detached.
@@ -196,7 +196,7 @@ impl WritingHost {
     }
 
     /// Starts the host without strace and kills it after it has accepted a write.
-    fn check_restart(&mut self, point: Point) {
+    fn check_restart(&mut self, point: FaultPoint) {
         self.cluster.restart(0);
         wait_until("the host accepts a write after the fault", || {
             let ended = self.cluster.ended(0);
@@ -222,7 +222,7 @@ impl WritingHost {
     }
 
     /// Checks that the log is valid and contains each acknowledged event once, at its index.
-    fn check(&self, point: Point) {
+    fn check(&self, point: FaultPoint) {
         let verified = self.cluster.log_command(0, &["verify"]);
         assert!(verified.status.success(), "{point:?}: {verified:?}");
         let dumped = self.cluster.log_command(0, &["dump", "--format", "jsonl"]);

@@ -23,9 +23,9 @@ use crate::ports::{
 
 /// Hosts at which each server has one phone with the server's name, `bank1` keeps ending, and
 /// `busy` has two calls.
-pub(super) struct Lookout(pub(super) Arc<World>);
+pub(super) struct FakeHealth(pub(super) Arc<World>);
 
-impl Health for Lookout {
+impl Health for FakeHealth {
     fn own_report(&self) -> Arc<HostHealth> {
         let servers = self.0.views().compute.named("bank1").map(|vps| {
             let endings = VpsEndings {
@@ -95,12 +95,12 @@ impl Health for Lookout {
 }
 
 /// A host that looks for troubles of its own, in a cluster that sends mail.
-struct Watcher {
+struct AlertFixture {
     host: Host,
     tracker: Tracker,
 }
 
-impl Watcher {
+impl AlertFixture {
     async fn start() -> Self {
         let host = Host::with_partitions().await;
         set_up(&host).await;
@@ -136,7 +136,7 @@ async fn alerts_of(client: &Client, kind: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     let both = ["pbx1", "bank1"];
     assert_eq!([watcher.look(0, &both, false), watcher.look(600, &both, false)], [1, 1]);
     assert_eq!([watcher.look(2, &[], false), watcher.look(2, &[], false)], [2, 2]);
@@ -148,7 +148,7 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
 
 #[tokio::test]
 async fn the_host_picks_the_alerts_that_a_page_needs() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     let provider = watcher.host.local();
     watcher.look(0, &["pbx1", "bank1"], false);
     watcher.look(600, &["pbx1"], false);
@@ -171,7 +171,7 @@ async fn the_host_picks_the_alerts_that_a_page_needs() {
 
 #[tokio::test]
 async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     let mails = [(0, true), (3_600, true), (60, false), (60, false)];
     assert_eq!(
         mails.map(|(seconds, is_explained)| watcher.look(seconds, &["pbx1"], is_explained)),
@@ -181,7 +181,7 @@ async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause()
 
 #[tokio::test]
 async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     for _ in 0..50 {
         watcher.look(10, &["pbx1"], false);
         watcher.look(10, &[], false);
@@ -191,7 +191,7 @@ async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
 
 #[tokio::test]
 async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     let provider = watcher.host.local();
     assert_eq!(watcher.look(0, &["pbx1"], false), 1);
     let id = alerts_of(&provider, "server-silent").await[0]["id"].as_str().unwrap().to_owned();
@@ -209,7 +209,7 @@ async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
 
 #[tokio::test]
 async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
-    let mut watcher = Watcher::start().await;
+    let mut watcher = AlertFixture::start().await;
     watcher.look(0, &["pbx1", "bank1"], false);
     let host = &watcher.host;
     let gone = {

@@ -6,12 +6,12 @@ use projections::decide::{MAX_BATCH_SERVERS, Report};
 use serde_json::{Value, json};
 
 use super::contract::check_answer;
-use super::failover::{A, B, Site};
+use super::failover::{A, B, FailoverFixture};
 use crate::ports::Reads;
 
 const PATH: &str = "/api/v1/vps-batches";
 
-impl Site {
+impl FailoverFixture {
     /// The leader does all that is due, while no host answers anything.
     fn lead(&self) {
         let revision = || self.host.world.views().compute.revision();
@@ -54,7 +54,7 @@ impl Site {
 
 #[tokio::test]
 async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let stop = site.order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] })).await;
     assert_eq!([&stop["total"], &stop["waiting"]], [3, 3]);
     assert_eq!(site.progress(&stop).await, "running: slow running, bare running, busy running");
@@ -76,7 +76,7 @@ async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
 
 #[tokio::test]
 async fn a_later_order_overrules_a_turn_that_waits() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.observe("off", Condition::Stopped(None));
     let start =
         site.order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] })).await;
@@ -94,7 +94,7 @@ async fn a_later_order_overrules_a_turn_that_waits() {
 
 #[tokio::test]
 async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let batch = site
         .order(
             json!({ "action": "move", "when_idle": false, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
@@ -122,7 +122,7 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
 
 #[tokio::test]
 async fn a_move_that_waits_for_a_call_holds_up_no_other() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
     site.finish();
     assert_eq!(site.host.world.views().compute.open_jobs().filter(|job| job.awaits_idle()).count(), 5);
@@ -130,7 +130,7 @@ async fn a_move_that_waits_for_a_call_holds_up_no_other() {
 
 #[tokio::test]
 async fn copies_share_a_run_and_each_server_has_its_own_result() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let runs = || site.host.world.views().compute.plan("fast").unwrap().runs.len();
     let before = runs();
     let batch = site.order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] })).await;
@@ -156,7 +156,7 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
 
 #[tokio::test]
 async fn a_customer_orders_and_sees_only_what_is_his() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
     for (client, action, name, status) in [
@@ -192,7 +192,7 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 
 #[tokio::test]
 async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewers() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
     let operator = site.host.user("op@bank.net", "operator", &[]).await;
     let form = json!({ "action": "update", "vps": ["bank2"], "command": ["upgrade", "--password=hunter22"] });
@@ -223,7 +223,7 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
 
 #[tokio::test]
 async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_log() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let batch = site.order(json!({ "action": "update", "vps": ["bank2"], "packages": true })).await;
     assert_eq!(batch["program"], "apt-get upgrade");
     assert_eq!(site.progress(&batch).await, "running: bank2 running");
@@ -232,7 +232,7 @@ async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_lo
 
 #[tokio::test]
 async fn a_turn_has_the_rights_of_its_own_time() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let stop = json!({ "action": "stop", "vps": ["bank2"] });
     let by_token = site.host.token(&customer, json!({})).await.post(PATH, &stop).await.ok();
@@ -249,7 +249,7 @@ async fn a_turn_has_the_rights_of_its_own_time() {
 
 #[tokio::test]
 async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let id = site.get("vps/busy").await["id"].take();
     for (form, words) in [
         (json!({ "action": "explode", "vps": ["busy"] }), "'explode' is not known; use one of start"),

@@ -24,18 +24,18 @@ const UNPLUGS: LeasePolicy = LeasePolicy { seconds: 20, unplugs: true, absence: 
 
 /// On `pbx-b`: `busy` and `bank2` (in `bank`), which fail over to `pbx-a`; `slow`, which a person
 /// takes over; `bare`, which has no copy; and `off`, which is switched off.
-pub(super) struct Site {
+pub(super) struct FailoverFixture {
     pub(super) host: Host,
     tracker: Tracker,
 }
 
-impl Site {
+impl FailoverFixture {
     pub(super) async fn start() -> Self {
-        let site =
+        let fixture =
             Self { host: Host::with_partitions().await, tracker: Tracker::new(None, Duration::from_secs(2)) };
         for host in [A, B] {
-            site.report(host, Report::Capabilities(Some(capabilities()), 20));
-            site.set_policy(host, UNPLUGS);
+            fixture.report(host, Report::Capabilities(Some(capabilities()), 20));
+            fixture.set_policy(host, UNPLUGS);
         }
         let server =
             |name: &str, priority: u32| json!({ "name": name, "host": "pbx-b", "priority": priority });
@@ -52,10 +52,10 @@ impl Site {
             ("schedules/fast/runs", json!({})),
             ("schedules/daily/runs", json!({})),
         ] {
-            site.post(path, form).await;
-            site.work();
+            fixture.post(path, form).await;
+            fixture.work();
         }
-        site
+        fixture
     }
 
     pub(super) fn report(&self, host: HostId, report: Report) {
@@ -187,250 +187,250 @@ fn column(rows: &Value, pointer: &str) -> Value {
 
 #[tokio::test]
 async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
-    let site = Site::start().await;
+    let fixture = FailoverFixture::start().await;
     let change = async |form: Value| {
-        site.host.local().patch("/api/v1/schedules/fast", &form).await.ok();
-        let job = site.get("schedules/fast").await;
+        fixture.host.local().patch("/api/v1/schedules/fast", &form).await.ok();
+        let job = fixture.get("schedules/fast").await;
         json!([job["failover"], job["max_age_seconds"], job["effective_max_age_seconds"]])
     };
     assert_eq!(change(json!({ "max_age_seconds": 600 })).await, json!(["automatic", 600, 600]));
     assert_eq!(change(json!({ "every_minutes": 5 })).await, json!(["automatic", 600, 600]));
     let forced = json!({ "failover": "forced", "max_age_seconds": null });
     assert_eq!(change(forced).await, json!(["forced", null, 4_200]));
-    site.post("datasets", json!({ "name": "vault", "pool": "second" })).await;
+    fixture.post("datasets", json!({ "name": "vault", "pool": "second" })).await;
     for (mut form, said) in [
         (json!({ "to": "pbx-a", "failover": "auto" }), "manual, automatic, forced"),
         (json!({ "to": "pbx-a", "max_age_seconds": 5 }), "60"),
         (json!({ "dataset": "vault", "failover": "manual" }), "a backup job takes no server over"),
     ] {
         (form["name"], form["every_minutes"]) = (json!("new"), json!(60));
-        let refusal = site.refusal("schedules", form).await;
+        let refusal = fixture.refusal("schedules", form).await;
         assert!(refusal.contains(said), "{refusal}");
     }
 }
 
 #[tokio::test]
 async fn a_customer_may_lower_a_priority_but_not_raise_it() {
-    let site = Site::start().await;
-    site.host.local().patch("/api/v1/vps/bank2", &json!({ "priority": 7 })).await.ok();
-    let customer = site.host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let fixture = FailoverFixture::start().await;
+    fixture.host.local().patch("/api/v1/vps/bank2", &json!({ "priority": 7 })).await.ok();
+    let customer = fixture.host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let set = async |priority: u32| {
         customer.patch("/api/v1/vps/bank2", &json!({ "priority": priority })).await.status
     };
     assert_eq!([set(8).await, set(3).await], [StatusCode::FORBIDDEN, StatusCode::OK]);
-    assert_eq!(site.get("vps/bank2").await["priority"], 3);
+    assert_eq!(fixture.get("vps/bank2").await["priority"], 3);
 }
 
 #[tokio::test]
 async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_first() {
-    let site = Site::start().await;
-    let counted = site.post("vps/busy/stop", json!({ "when_idle": true, "deadline_seconds": 60 })).await;
-    let unknown = site.post("vps/slow/restart", json!({ "when_idle": true })).await;
-    site.end_step("slow", Ok(Output::Done));
-    let [idle, other] = [site.task(&counted).await["idle"].take(), site.task(&unknown).await["idle"].take()];
+    let fixture = FailoverFixture::start().await;
+    let counted = fixture.post("vps/busy/stop", json!({ "when_idle": true, "deadline_seconds": 60 })).await;
+    let unknown = fixture.post("vps/slow/restart", json!({ "when_idle": true })).await;
+    fixture.end_step("slow", Ok(Output::Done));
+    let [idle, other] = [fixture.task(&counted).await["idle"].take(), fixture.task(&unknown).await["idle"].take()];
     assert_eq!([&idle["calls"], &other["calls"]], [&json!(2), &Value::Null]);
     assert!(text(&idle["deadline"]).contains("T00:01:00") && text(&other["deadline"]).contains("T00:30:00"));
-    site.end_step("slow", Ok(Output::Done));
-    site.host.world.advance(Duration::from_secs(61));
-    site.work();
+    fixture.end_step("slow", Ok(Output::Done));
+    fixture.host.world.advance(Duration::from_secs(61));
+    fixture.work();
     for (started, is_overdue) in [(counted, true), (unknown, false)] {
-        let task = site.task(&started).await;
+        let task = fixture.task(&started).await;
         assert_eq!(
             json!([task["state"], task["idle"], task["overdue"]]),
             json!(["completed", null, is_overdue])
         );
     }
-    let stopped = site.host.local().post("/api/v1/vps/off/stop", &json!({ "when_idle": true })).await;
+    let stopped = fixture.host.local().post("/api/v1/vps/off/stop", &json!({ "when_idle": true })).await;
     assert_eq!(stopped.status, StatusCode::OK);
     let needless = json!({ "when_idle": false, "deadline_seconds": 5 });
-    assert!(site.refusal("vps/slow/restart", needless).await.contains("when_idle"));
+    assert!(fixture.refusal("vps/slow/restart", needless).await.contains("when_idle"));
     let late = json!({ "to": "pbx-a", "when_idle": true, "deadline_seconds": 90_000 });
-    assert!(site.refusal("vps/slow/move", late).await.contains("86400"));
-    let without_body = site.host.local().send(Method::POST, "/api/v1/vps/slow/restart", "").await;
+    assert!(fixture.refusal("vps/slow/move", late).await.contains("86400"));
+    let without_body = fixture.host.local().send(Method::POST, "/api/v1/vps/slow/restart", "").await;
     assert_eq!(without_body.status, StatusCode::ACCEPTED);
 }
 
 #[tokio::test]
 async fn a_restart_and_a_move_of_a_server_that_never_has_a_gap_wait_for_half_an_hour_unless_told_not_to() {
     for (path, mut form) in [("vps/busy/restart", json!({})), ("vps/busy/move", json!({ "to": "pbx-a" }))] {
-        let site = Site::start().await;
-        let waiting = site.post(path, form.clone()).await;
-        site.work();
-        assert_eq!(site.task(&waiting).await["idle"]["calls"], 2, "{path}");
-        site.host.world.advance(Duration::from_secs(1_801));
-        site.work();
-        let task = site.task(&waiting).await;
+        let fixture = FailoverFixture::start().await;
+        let waiting = fixture.post(path, form.clone()).await;
+        fixture.work();
+        assert_eq!(fixture.task(&waiting).await["idle"]["calls"], 2, "{path}");
+        fixture.host.world.advance(Duration::from_secs(1_801));
+        fixture.work();
+        let task = fixture.task(&waiting).await;
         assert_eq!(json!([task["state"], task["overdue"]]), json!(["completed", true]), "{path}");
 
-        let site = Site::start().await;
+        let fixture = FailoverFixture::start().await;
         form["when_idle"] = json!(false);
-        let at_once = site.post(path, form).await;
-        site.work();
-        assert_eq!(site.task(&at_once).await["state"], "completed", "{path}");
+        let at_once = fixture.post(path, form).await;
+        fixture.work();
+        assert_eq!(fixture.task(&at_once).await["state"], "completed", "{path}");
     }
 }
 
 #[tokio::test]
 async fn a_whole_host_is_taken_over_by_priority_and_failed_back() {
-    let site = Site::start().await;
-    site.lose_host(40);
-    site.fail_over("busy");
-    assert!(site.refusal("hosts/pbx-b/takeover", json!({ "to": "pbx-b" })).await.contains("another one"));
-    assert!(site.refusal("hosts/nowhere/takeover", json!({})).await.contains("'nowhere' is no host"));
-    let started = site.post("hosts/pbx-b/takeover", json!({ "reason": "smoke" })).await;
+    let fixture = FailoverFixture::start().await;
+    fixture.lose_host(40);
+    fixture.fail_over("busy");
+    assert!(fixture.refusal("hosts/pbx-b/takeover", json!({ "to": "pbx-b" })).await.contains("another one"));
+    assert!(fixture.refusal("hosts/nowhere/takeover", json!({})).await.contains("'nowhere' is no host"));
+    let started = fixture.post("hosts/pbx-b/takeover", json!({ "reason": "smoke" })).await;
     check_answer("HostTasksStarted", &started);
     assert_eq!(column(&started["tasks"], "/vps/name"), json!(["busy", "slow", "bank2"]));
     assert_eq!(column(&started["tasks"], "/automatic"), json!([true, false, false]));
     assert_eq!(column(&started["skipped"], "/code"), json!(["no_recovery_point", "switched_off"]));
     let wait = text(&started["tasks"][1]["waits_for"]);
     assert!(wait.contains("waits 7 s"), "the lease and its margin count from the last renewal: {wait}");
-    site.end_leases();
-    assert!(site.get("audit").await.to_string().contains("smoke"));
-    let host = site.get("hosts/pbx-b/servers").await;
+    fixture.end_leases();
+    assert!(fixture.get("audit").await.to_string().contains("smoke"));
+    let host = fixture.get("hosts/pbx-b/servers").await;
     assert_eq!([&host["here"], &host["moved_away"]], [2, 3]);
 
-    let early = site.post("hosts/pbx-b/failback", json!({})).await;
+    let early = fixture.post("hosts/pbx-b/failback", json!({})).await;
     assert_eq!(column(&early["skipped"], "/name"), json!(["busy", "slow", "bank2"]));
-    site.host.world.submit_command(CommandBody::MarkHostActive { host: B });
-    assert_eq!(column(&site.get("vps/busy").await["recovery"]["copied_to"], "/name"), json!(["pbx-b"]));
-    let back = site.post("hosts/pbx-b/failback", json!({ "when_idle": true })).await;
+    fixture.host.world.submit_command(CommandBody::MarkHostActive { host: B });
+    assert_eq!(column(&fixture.get("vps/busy").await["recovery"]["copied_to"], "/name"), json!(["pbx-b"]));
+    let back = fixture.post("hosts/pbx-b/failback", json!({ "when_idle": true })).await;
     assert_eq!(column(&back["tasks"], "/to/name"), json!(["pbx-b", "pbx-b", "pbx-b"]));
-    let again = site.post("hosts/pbx-b/failback", json!({})).await;
+    let again = fixture.post("hosts/pbx-b/failback", json!({})).await;
     assert_eq!(column(&again["tasks"], "/id"), column(&back["tasks"], "/id"));
 }
 
 #[tokio::test]
 async fn a_token_for_one_partition_neither_sees_nor_moves_the_servers_of_another() {
-    let site = Site::start().await;
-    let administrator = site.host.user("ad@a.net", "administrator", &[]).await;
-    let narrow = site.host.token(&administrator, json!({ "partitions": ["system"] })).await;
+    let fixture = FailoverFixture::start().await;
+    let administrator = fixture.host.user("ad@a.net", "administrator", &[]).await;
+    let narrow = fixture.host.token(&administrator, json!({ "partitions": ["system"] })).await;
     assert_eq!(narrow.post("/api/v1/hosts/pbx-b/drain", &json!({})).await.status, StatusCode::FORBIDDEN);
-    site.post("hosts/pbx-b/drain", json!({})).await;
+    fixture.post("hosts/pbx-b/drain", json!({})).await;
     let shown = narrow.get("/api/v1/hosts/pbx-b/servers").await.ok();
     assert!(shown["here"] == 4 && !shown.to_string().contains("bank"), "{shown}");
-    site.lose_host(0);
+    fixture.lose_host(0);
     let started = narrow.post("/api/v1/hosts/pbx-b/takeover", &json!({})).await.ok();
     assert!(!started.to_string().contains("bank"), "{started}");
-    assert_eq!(site.get("vps/bank2").await["task"], Value::Null);
+    assert_eq!(fixture.get("vps/bank2").await["task"], Value::Null);
 }
 
 #[tokio::test]
 async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() {
-    let mut site = Site::start().await;
-    assert_eq!(site.post("hosts/pbx-b/drain", json!({ "deadline_seconds": 600 })).await["draining"], true);
-    assert_eq!(column(&site.get("hosts").await["items"], "/draining"), json!([false, true]));
-    site.report(A, Report::Due);
-    site.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
-    site.work();
-    site.look(0);
-    site.look(30);
-    let stuck = site.alert("drain-stuck").await;
+    let mut fixture = FailoverFixture::start().await;
+    assert_eq!(fixture.post("hosts/pbx-b/drain", json!({ "deadline_seconds": 600 })).await["draining"], true);
+    assert_eq!(column(&fixture.get("hosts").await["items"], "/draining"), json!([false, true]));
+    fixture.report(A, Report::Due);
+    fixture.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
+    fixture.work();
+    fixture.look(0);
+    fixture.look(30);
+    let stuck = fixture.alert("drain-stuck").await;
     assert!(text(&stuck["text"]).contains("busy (its move failed: host pbx-a cannot run busy"), "{stuck}");
 
-    site.post("hosts/pbx-b/drain", json!({})).await;
-    site.work();
-    site.end_step("slow", Ok(Output::Done));
-    site.work();
-    let shown = site.get("hosts/pbx-b/servers").await;
+    fixture.post("hosts/pbx-b/drain", json!({})).await;
+    fixture.work();
+    fixture.end_step("slow", Ok(Output::Done));
+    fixture.work();
+    let shown = fixture.get("hosts/pbx-b/servers").await;
     check_answer("HostServers", &shown);
     let row = |row: &Value| json!([row["name"], row["state"], row["to"], row["calls"]]);
     assert_eq!(row(&shown["drain"][0]), json!(["busy", "waiting_for_calls", "pbx-a", 2]));
     assert_eq!(row(&shown["drain"][1]), json!(["slow", "done", "pbx-a", null]));
-    assert_eq!(site.alert("drain-stuck").await, Value::Null);
-    let back = site.post("hosts/pbx-b/undrain", json!({})).await;
-    let audit = site.get("audit").await.to_string();
+    assert_eq!(fixture.alert("drain-stuck").await, Value::Null);
+    let back = fixture.post("hosts/pbx-b/undrain", json!({})).await;
+    let audit = fixture.get("audit").await.to_string();
     assert!(audit.contains("host.drain") && audit.contains("host.undrain"), "{audit}");
     assert_eq!((&back["draining"], column(&back["drain"], "/name")), (&json!(false), json!(["slow"])));
 }
 
 #[tokio::test]
 async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
-    let mut site = Site::start().await;
-    site.look(0);
-    site.look(60);
-    super::mail::set_up(&site.host.local()).await;
-    site.post("schedules/fast/runs", json!({})).await;
-    site.report(A, Report::Due);
-    site.lose_host(30);
-    assert_eq!(site.look(0), 1);
-    let alert = site.alert("host-inactive").await;
+    let mut fixture = FailoverFixture::start().await;
+    fixture.look(0);
+    fixture.look(60);
+    super::mail::set_up(&fixture.host.local()).await;
+    fixture.post("schedules/fast/runs", json!({})).await;
+    fixture.report(A, Report::Due);
+    fixture.lose_host(30);
+    assert_eq!(fixture.look(0), 1);
+    let alert = fixture.alert("host-inactive").await;
     let fates = "pbx-b does not answer: busy (recovery point 1 min 29 s old), bank2 (recovery point 1 min 29 s old) \
                  fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a manual takeover; \
                  bare has no";
     assert!(text(&alert["text"]).starts_with(fates), "{alert}");
     assert!(text(&alert["remedy"]).contains("`palisade server takeover --all-of pbx-b`"), "{alert}");
-    let shown = site.get("vps/busy").await;
+    let shown = fixture.get("vps/busy").await;
     check_answer("VpsWithUsage", &shown);
     assert_eq!(shown["failover"]["state"], "waiting");
-    let customer = site.host.user("bo@a.net", "partition-admin", &["bank"]).await;
+    let customer = fixture.host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let own = alert_for(&customer, "host-inactive").await.to_string();
     assert!(own.contains("bank2") && !own.contains("busy") && !own.contains("slow"), "{own}");
 
-    let mails = site.look(2);
+    let mails = fixture.look(2);
     for name in ["busy", "bank2"] {
-        site.fail_over(name);
+        fixture.fail_over(name);
     }
-    site.end_leases();
-    assert_eq!([2, 100, 100, 3_600].map(|seconds| site.look(seconds)), [mails; 4]);
-    let alert = site.alert("host-inactive").await;
+    fixture.end_leases();
+    assert_eq!([2, 100, 100, 3_600].map(|seconds| fixture.look(seconds)), [mails; 4]);
+    let alert = fixture.alert("host-inactive").await;
     assert!(text(&alert["text"]).contains(" were taken over by pbx-a; slow"), "{alert}");
     assert!(text(&alert["remedy"]).contains("`palisade server failback --all-of pbx-b`"), "{alert}");
 }
 
 #[tokio::test]
 async fn a_failover_that_is_held_says_why_in_the_same_mail() {
-    let mut site = Site::start().await;
-    site.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": 60 })).await.ok();
-    site.look(0);
-    site.look(60);
-    super::mail::set_up(&site.host.local()).await;
-    site.lose_host(600);
-    assert_eq!([site.look(0), site.look(2)], [1, 1]);
-    let held = site.alert("failover-held").await;
+    let mut fixture = FailoverFixture::start().await;
+    fixture.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": 60 })).await.ok();
+    fixture.look(0);
+    fixture.look(60);
+    super::mail::set_up(&fixture.host.local()).await;
+    fixture.lose_host(600);
+    assert_eq!([fixture.look(0), fixture.look(2)], [1, 1]);
+    let held = fixture.alert("failover-held").await;
     assert!(text(&held["text"]).contains("busy, bank2 (its recovery point was 10 min"), "{held}");
-    assert_eq!(site.get("vps/busy").await["failover"]["reason"], "too_old");
+    assert_eq!(fixture.get("vps/busy").await["failover"]["reason"], "too_old");
 
-    site.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": null })).await.ok();
+    fixture.host.local().patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": null })).await.ok();
     for _ in 0..projections::decide::MAX_FAILOVERS_AN_HOUR {
-        site.fail_over("busy");
-        site.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
+        fixture.fail_over("busy");
+        fixture.end_step("busy", Err(Problem::new(ProblemCode::Invalid, "no such bridge")));
     }
-    let held = site.alert("failover-held").await;
+    let held = fixture.alert("failover-held").await;
     assert!(text(&held["text"]).contains("the last failover failed: host pbx-a cannot run busy"), "{held}");
-    assert_eq!(site.task(&site.post("vps/busy/takeover", json!({})).await).await["to"]["name"], "pbx-a");
-    assert_eq!(site.alert("failover-held").await, Value::Null);
+    assert_eq!(fixture.task(&fixture.post("vps/busy/takeover", json!({})).await).await["to"]["name"], "pbx-a");
+    assert_eq!(fixture.alert("failover-held").await, Value::Null);
 }
 
 #[tokio::test]
 async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
-    let site = Site::start().await;
-    site.set_policy(B, LeasePolicy { absence: Some(LeaseAbsence::Stopped(3_600)), ..UNPLUGS });
-    site.lose_host(0);
-    assert!(text(&site.get("hosts").await["items"][1]["long_lease_until"]).contains("T01:00:00"));
-    assert_eq!(site.get("hosts/pbx-b/servers").await["lease"]["state"], "stopped");
-    let alert = site.alert("host-inactive").await;
+    let fixture = FailoverFixture::start().await;
+    fixture.set_policy(B, LeasePolicy { absence: Some(LeaseAbsence::Stopped(3_600)), ..UNPLUGS });
+    fixture.lose_host(0);
+    assert!(text(&fixture.get("hosts").await["items"][1]["long_lease_until"]).contains("T01:00:00"));
+    assert_eq!(fixture.get("hosts/pbx-b/servers").await["lease"]["state"], "stopped");
+    let alert = fixture.alert("host-inactive").await;
     let runs_on = "its servers run on, the replicated ones until 2026-01-01 01:00:00 UTC";
     assert!(text(&alert["text"]).contains(runs_on) && alert["servers"] == json!([]), "{alert}");
-    let task = site.task(&site.post("vps/slow/takeover", json!({})).await).await;
+    let task = fixture.task(&fixture.post("vps/slow/takeover", json!({})).await).await;
     assert!(text(&task["waits_for"]).contains("the takeover waits 59 min 54 s"), "{task}");
-    site.host.world.advance(Duration::from_secs(3_600));
-    assert!(text(&site.alert("host-inactive").await["text"]).contains("fail over to pbx-a"));
+    fixture.host.world.advance(Duration::from_secs(3_600));
+    assert!(text(&fixture.alert("host-inactive").await["text"]).contains("fail over to pbx-a"));
 }
 
 #[tokio::test]
 async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers() {
-    let mut site = Site::start().await;
-    site.report(B, Report::Capabilities(None, 20));
-    site.look(0);
-    site.look(20);
-    let alert = site.alert("engines-down").await;
+    let mut fixture = FailoverFixture::start().await;
+    fixture.report(B, Report::Capabilities(None, 20));
+    fixture.look(0);
+    fixture.look(20);
+    let alert = fixture.alert("engines-down").await;
     assert!(text(&alert["text"]).contains("so its replicated servers are self-fenced: busy"), "{alert}");
     assert!(text(&alert["text"]).contains("bare is not self-fenced"), "{alert}");
-    site.fail_over("busy");
-    site.end_step("busy", Ok(Output::Done));
-    let task = site.task(&site.get("vps/busy").await).await;
+    fixture.fail_over("busy");
+    fixture.end_step("busy", Ok(Output::Done));
+    let task = fixture.task(&fixture.get("vps/busy").await).await;
     assert_eq!(task["steps"][1], Step::Stop.name());
     assert!(text(&task["waits_for"]).contains("the takeover waits up to 22 s"), "{task}");
-    site.end_leases();
-    assert!(text(&site.alert("engines-down").await["text"]).contains("busy was taken over by pbx-a"));
+    fixture.end_leases();
+    assert!(text(&fixture.alert("engines-down").await["text"]).contains("busy was taken over by pbx-a"));
 }

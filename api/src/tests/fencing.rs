@@ -6,84 +6,84 @@ use projections::decide::{FencingReport, Report};
 use serde_json::{Value, json};
 
 use super::contract::check_answer;
-use super::failover::{A, B, Site};
+use super::failover::{A, B, FailoverFixture};
 use crate::ports::Reads;
 
-fn probe(site: &Site, host: HostId, filter: Option<BridgeFilter>) {
+fn probe(fixture: &FailoverFixture, host: HostId, filter: Option<BridgeFilter>) {
     let (gateway, peers) = (Some(Mac([2, 0, 0, 0, 0, 9])), vec![(if host == A { B } else { A }, true)]);
     let path = GuestPath { gateway, filter, peers, ..GuestPath::default() };
-    site.report(host, Report::Fencing(FencingReport::Paths(vec![("LAN".to_owned(), path)])));
+    fixture.report(host, Report::Fencing(FencingReport::Paths(vec![("LAN".to_owned(), path)])));
 }
 
-async fn on_one_switch() -> Site {
-    let site = Site::start().await;
-    let lan = site.host.world.views().compute.network("LAN").unwrap().clone();
+async fn on_one_switch() -> FailoverFixture {
+    let fixture = FailoverFixture::start().await;
+    let lan = fixture.host.world.views().compute.network("LAN").unwrap().clone();
     for host in [A, B] {
-        site.report(host, Report::Bridges(vec![(lan.clone(), BridgeState::Other)]));
+        fixture.report(host, Report::Bridges(vec![(lan.clone(), BridgeState::Other)]));
     }
-    site
+    fixture
 }
 
-fn arm(site: &Site) {
-    [A, B].into_iter().for_each(|host| probe(site, host, None));
-    site.report(A, Report::Due);
+fn arm(fixture: &FailoverFixture) {
+    [A, B].into_iter().for_each(|host| probe(fixture, host, None));
+    fixture.report(A, Report::Due);
     let stages = {
-        let compute = &site.host.world.views().compute;
+        let compute = &fixture.host.world.views().compute;
         Vec::from_iter(compute.servers().filter_map(|vps| Some((vps.id, compute.fence_of(vps.id)?.since))))
     };
-    site.report(B, Report::Fencing(FencingReport::Staged(stages)));
+    fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
 }
 
-async fn lan(site: &Site) -> Value {
-    let network = site.get("networks").await["items"][0].clone();
+async fn lan(fixture: &FailoverFixture) -> Value {
+    let network = fixture.get("networks").await["items"][0].clone();
     check_answer("VpsNetwork", &network);
     network
 }
 
-async fn fence_of(site: &Site, name: &str) -> Value {
-    let vps = site.get(&format!("vps/{name}")).await;
+async fn fence_of(fixture: &FailoverFixture, name: &str) -> Value {
+    let vps = fixture.get(&format!("vps/{name}")).await;
     json!([vps["fence"], vps["fence_reason"]])
 }
 
 #[tokio::test]
 async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
-    let site = on_one_switch().await;
-    assert_eq!(lan(&site).await["paths"][0]["reached"], Value::Null);
-    assert_eq!(fence_of(&site, "busy").await, json!(["majority", "untested"]));
-    assert_eq!(fence_of(&site, "bare").await, json!([null, null]));
-    arm(&site);
-    let network = lan(&site).await;
+    let fixture = on_one_switch().await;
+    assert_eq!(lan(&fixture).await["paths"][0]["reached"], Value::Null);
+    assert_eq!(fence_of(&fixture, "busy").await, json!(["majority", "untested"]));
+    assert_eq!(fence_of(&fixture, "bare").await, json!([null, null]));
+    arm(&fixture);
+    let network = lan(&fixture).await;
     assert_eq!(json!([network["fence"], network["paths"][0]["reached"]]), json!(["gateway", true]));
-    assert_eq!(fence_of(&site, "busy").await, json!(["gateway", null]));
-    assert_eq!(site.get("readiness").await["left_to_majority"], json!([]));
+    assert_eq!(fence_of(&fixture, "busy").await, json!(["gateway", null]));
+    assert_eq!(fixture.get("readiness").await["left_to_majority"], json!([]));
 
-    let client = site.host.local();
+    let client = fixture.host.local();
     let refused = client.patch("/api/v1/networks/LAN", &json!({ "fence": "router" })).await;
     assert!(refused.status.is_client_error() && refused.body.contains("gateway or majority"));
     client.patch("/api/v1/networks/LAN", &json!({ "fence": "majority" })).await.ok();
-    site.report(A, Report::Due);
-    assert_eq!(fence_of(&site, "busy").await, json!(["majority", "chosen"]));
-    let left = &site.get("readiness").await["left_to_majority"][0];
+    fixture.report(A, Report::Due);
+    assert_eq!(fence_of(&fixture, "busy").await, json!(["majority", "chosen"]));
+    let left = &fixture.get("readiness").await["left_to_majority"][0];
     assert_eq!(left["command"], "palisade network set LAN --fence gateway");
 
-    probe(&site, A, Some(BridgeFilter::Docker));
-    let path = &lan(&site).await["paths"][0];
+    probe(&fixture, A, Some(BridgeFilter::Docker));
+    let path = &lan(&fixture).await["paths"][0];
     assert_eq!(json!([path["reached"], path["cause"]]), json!([false, "docker"]));
 }
 
 #[tokio::test]
 async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
-    let site = on_one_switch().await;
-    arm(&site);
-    site.lose_host(1);
-    let id = site.host.world.views().compute.named("busy").unwrap().id;
+    let fixture = on_one_switch().await;
+    arm(&fixture);
+    fixture.lose_host(1);
+    let id = fixture.host.world.views().compute.named("busy").unwrap().id;
     for (answer, state, words) in [
         (None, "unknown", Some("nobody knows yet")),
         (Some(true), "running", None),
         (Some(false), "unknown", Some("it is silent on the phones' network")),
     ] {
-        site.report(A, Report::Fencing(FencingReport::Asked(vec![(id, B, answer)])));
-        let vps = site.get("vps/busy").await;
+        fixture.report(A, Report::Fencing(FencingReport::Asked(vec![(id, B, answer)])));
+        let vps = fixture.get("vps/busy").await;
         assert_eq!(json!([vps["state"], vps["answers_standbys"]]), json!([state, answer]));
         let detail = vps["failover"]["detail"].as_str();
         assert_eq!(detail.zip(words).map(|(detail, words)| detail.starts_with(words)), words.map(|_| true));

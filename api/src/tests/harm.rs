@@ -5,11 +5,11 @@ use log_format::event::{KnownSource, KnownSourcesSeen};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::failover::Site;
+use super::failover::FailoverFixture;
 use super::host::Host;
 
 /// Lets accounts work from 192.0.2.`source` at a server.
-async fn work_from(site: &Site, source: u8, server: &str, accounts: u8) {
+async fn work_from(site: &FailoverFixture, source: u8, server: &str, accounts: u8) {
     let system = site.get(&format!("vps/{server}")).await["address"].as_str().unwrap().parse().unwrap();
     let source = [192, 0, 2, source].into();
     let pair = KnownSource { source, system, accounts, shared_port: None, is_trunk: false };
@@ -46,7 +46,7 @@ async fn an_office_or_a_trunk_is_cut_off_only_with_a_confirmation() {
 
 #[tokio::test]
 async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     work_from(&site, 31, "bank2", 1).await;
     let pasted = json!({ "items": [{ "network": "192.0.2.31" }, { "network": "192.0.2.66" }] });
     assert!(harm(&site.host, "lists/deny", pasted).await.contains("1 working phone at 192.0.2.31"));
@@ -78,7 +78,7 @@ async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
 
 #[tokio::test]
 async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     work_from(&site, 31, "bank2", 2).await;
     work_from(&site, 32, "busy", 2).await;
     let path = "partitions/bank/lists/deny";
@@ -95,7 +95,7 @@ async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() 
 
 #[tokio::test]
 async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     work_from(&site, 31, "bank2", 3).await;
     site.post("partitions/shop/suspend", json!({})).await;
     let said = harm(&site.host, "partitions/bank/suspend", json!({})).await;
@@ -120,7 +120,7 @@ async fn sip_ports_that_leave_out_those_in_use_require_a_confirmation() {
 
 #[tokio::test]
 async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.post("vps/bare/move", json!({ "to": "pbx-a", "when_idle": false })).await;
     site.work();
     assert!(harm(&site.host, "hosts/pbx-b/failback", json!({})).await.contains("also move bare back"));
@@ -130,7 +130,7 @@ async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
 
 #[tokio::test]
 async fn a_lower_retention_counts_the_backups_that_it_erases() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let dataset = json!({ "name": "cloud", "restic": "/srv/restic", "keep_last": 3, "with_state": false });
     site.post("datasets", dataset).await;
     site.work();

@@ -63,11 +63,11 @@ impl Host {
             submit: Arc::clone(&world) as Arc<dyn Submit>,
             reads: Arc::clone(&world) as Arc<dyn Reads>,
             audit: world.clone(),
-            secrets: Arc::new(super::people::Drawer::default()),
-            delivery: Arc::new(super::mail::Offline),
+            secrets: Arc::new(super::people::FakeSecrets::default()),
+            delivery: Arc::new(super::mail::FakeDelivery),
             engines: Arc::new(super::compute::FixedMetrics),
-            resource_metrics: Arc::new(super::resource_metrics::Meters(Arc::clone(&world))),
-            health: Arc::new(super::alerts::Lookout(Arc::clone(&world))),
+            resource_metrics: Arc::new(super::resource_metrics::FakeMetrics(Arc::clone(&world))),
+            health: Arc::new(super::alerts::FakeHealth(Arc::clone(&world))),
             random,
         };
         let (stop, stopped) = watch::channel(false);

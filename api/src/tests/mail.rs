@@ -12,24 +12,24 @@ use super::host::{Answer, Client, Host};
 use crate::ports::{Delivery, DeliveryTest};
 
 /// A host without a network; `tests/it/mail.rs` has the real server.
-pub(super) struct Offline;
+pub(super) struct FakeDelivery;
 
-type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-impl Delivery for Offline {
+impl Delivery for FakeDelivery {
     fn own_console(&self) -> String {
         "https://192.0.2.1:8443".to_owned()
     }
 
-    fn letter(&self, _: Message) -> Later<Result<RenderedMail, String>> {
+    fn letter(&self, _: Message) -> BoxFuture<Result<RenderedMail, String>> {
         Box::pin(async { Err("offline".to_owned()) })
     }
 
-    fn try_mail(&self, _: MailServer, _: String, _: RenderedMail) -> Later<DeliveryTest> {
+    fn try_mail(&self, _: MailServer, _: String, _: RenderedMail) -> BoxFuture<DeliveryTest> {
         Box::pin(async { offline() })
     }
 
-    fn try_webhook(&self) -> Later<DeliveryTest> {
+    fn try_webhook(&self) -> BoxFuture<DeliveryTest> {
         Box::pin(async { offline() })
     }
 }

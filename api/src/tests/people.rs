@@ -15,19 +15,19 @@ pub(super) const PASSWORD: &str = "four plain words here";
 
 /// Secrets in memory; `tests/it` has the real store.
 #[derive(Default)]
-pub(super) struct Drawer(Mutex<Vec<(Vec<u8>, String)>>);
+pub(super) struct FakeSecrets(Mutex<Vec<(Vec<u8>, String)>>);
 
-type Later<T> = Pin<Box<dyn Future<Output = Result<T, SecretError>> + Send>>;
+type SecretFuture<T> = Pin<Box<dyn Future<Output = Result<T, SecretError>> + Send>>;
 
-impl Secrets for Drawer {
-    fn seal(&self, secret: Vec<u8>, purpose: String) -> Later<Sealed> {
+impl Secrets for FakeSecrets {
+    fn seal(&self, secret: Vec<u8>, purpose: String) -> SecretFuture<Sealed> {
         let mut held = self.0.lock().unwrap();
         let key = SecretId::new([u8::try_from(held.len()).unwrap(); 16]);
         held.push((secret, purpose));
         Box::pin(async move { Ok(Sealed { key, bytes: Vec::new() }) })
     }
 
-    fn open(&self, sealed: Sealed, purpose: String) -> Later<Vec<u8>> {
+    fn open(&self, sealed: Sealed, purpose: String) -> SecretFuture<Vec<u8>> {
         let (secret, sealed_for) = self.0.lock().unwrap()[usize::from(sealed.key.get()[0])].clone();
         assert_eq!(purpose, sealed_for);
         Box::pin(async move { Ok(secret) })

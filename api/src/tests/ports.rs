@@ -6,7 +6,7 @@ use log_format::event::{KnownSource, KnownSourcesSeen};
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::failover::Site;
+use super::failover::FailoverFixture;
 use super::remotes::host;
 
 const PORTS: &str = "/api/v1/vps/bank1/ports";
@@ -72,7 +72,7 @@ async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
 
 #[tokio::test]
 async fn unknown_users_are_shown_as_unknown_and_are_shut_out_only_with_a_confirmation() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.lose_host(1);
     let local = site.host.local();
     assert_eq!(site.get("vps/bare/ports").await["visits"], Value::Null);

@@ -17,9 +17,9 @@ use crate::dto::compute::{HostLoad, HostProcess, VpsFigures};
 use crate::ports::{ResourceMetrics, HistoryStep, LatestMetrics, Reads};
 
 /// Hosts that know processor and received traffic of each server, and nothing else of it.
-pub(super) struct Meters(pub(super) Arc<World>);
+pub(super) struct FakeMetrics(pub(super) Arc<World>);
 
-impl Meters {
+impl FakeMetrics {
     fn resource_metrics(&self) -> VpsFigures {
         let at = self.0.now().into();
         VpsFigures {
@@ -31,7 +31,7 @@ impl Meters {
     }
 }
 
-impl ResourceMetrics for Meters {
+impl ResourceMetrics for FakeMetrics {
     fn latest(&self) -> Arc<LatestMetrics> {
         let resource_metrics = self.resource_metrics();
         let servers = self.0.views().compute.servers().map(|vps| (vps.id, resource_metrics.clone())).collect();

@@ -9,7 +9,7 @@ use projections::decide::{CommandBody, Report};
 use serde_json::{Value, json};
 
 use super::compute::capabilities;
-use super::failover::{A, B, Site};
+use super::failover::{A, B, FailoverFixture};
 
 fn column(list: &Value, member: &str) -> String {
     Vec::from_iter(list["items"].as_array().unwrap().iter().map(|row| row[member].as_str().unwrap()))
@@ -23,7 +23,7 @@ fn assert_has(found: &Value, wanted: &Value) {
     }
 }
 
-impl Site {
+impl FailoverFixture {
     async fn describe_bank(&self, form: Value) {
         self.host.local().patch("/api/v1/partitions/bank", &form).await.ok();
     }
@@ -35,7 +35,7 @@ impl Site {
 
 #[tokio::test]
 async fn servers_are_searched_filtered_sorted_and_counted() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.describe_bank(json!({ "display_name": "Zürich Savings" })).await;
     // The host reports of this one that it keeps ending.
     site.post(
@@ -90,7 +90,7 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
 
 #[tokio::test]
 async fn a_pool_that_another_host_shares_is_a_copy() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let mut shared = capabilities();
     shared.pools[0].kind = StoreKind::Rbd;
     for (host, without) in [(B, "bare off"), (A, "")] {
@@ -102,7 +102,7 @@ async fn a_pool_that_another_host_shares_is_a_copy() {
 
 #[tokio::test]
 async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
-    let mut site = Site::start().await;
+    let mut site = FailoverFixture::start().await;
     let (overview, hosts) = (site.get("overview").await, site.get("host-usage").await);
     assert_has(&overview, &json!({ "survives": false, "customers": 2, "customers_down": 0 }));
     assert_has(
@@ -134,7 +134,7 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
 
 #[tokio::test]
 async fn a_customer_has_texts_and_never_sees_the_note() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     site.describe_bank(
         json!({ "display_name": " First Bank ", "contact": "Ana", "note": "Pays late.\r\nCall first." }),
@@ -172,7 +172,7 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
 
 #[tokio::test]
 async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
-    let site = Site::start().await;
+    let site = FailoverFixture::start().await;
     site.host.local().put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" })).await.ok();
     let (system, world) = (site.address_of("bank2").await, &site.host.world);
     for source in ["192.0.2.31", "192.0.2.66"] {
@@ -203,7 +203,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
 
 #[tokio::test]
 async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
-    let mut site = Site::start().await;
+    let mut site = FailoverFixture::start().await;
     super::mail::set_up(&site.host.local()).await;
     let noted = NoteObserved {
         kind: NoteKind::RuleObserved,

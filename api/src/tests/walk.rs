@@ -25,7 +25,7 @@ use log_format::ids::{RecoveryPointId, VpsId};
 use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step};
 use serde_json::{Map, Value, json};
 
-use super::failover::{A, B, Site};
+use super::failover::{A, B, FailoverFixture};
 use super::host::{Answer, Client};
 use super::remotes::{SECRET_HASH, archive, manifest_of};
 use super::whole::changes_since;
@@ -80,15 +80,15 @@ struct Route<'a> {
 
 impl Route<'_> {
     async fn walk(&self, document: &Value, schema: &Value) -> Result<(), String> {
-        let mut scene = Scene::of(self.row).await?;
+        let mut fixture = RouteFixture::of(self.row).await?;
         let mut refusals = 0;
         for members in spoiled(document, schema, &self.row["good"]) {
-            let before = scene.site.host.world.applied();
-            let answer = self.send(&scene, &members).await;
-            let changes = changes_since(&scene.site.host, before);
+            let before = fixture.site.host.world.applied();
+            let answer = self.send(&fixture, &members).await;
+            let changes = changes_since(&fixture.site.host, before);
             if answer.status.is_success() {
                 // It was no mistake, such as any text as a note, and has used the good members up.
-                scene = Scene::of(self.row).await?;
+                fixture = RouteFixture::of(self.row).await?;
             } else if changes.is_empty() {
                 refusals += 1;
             } else {
@@ -98,12 +98,12 @@ impl Route<'_> {
         if refusals == 0 {
             return Err("it refuses nothing".to_owned());
         }
-        self.prove_good(&scene).await
+        self.prove_good(&fixture).await
     }
 
-    async fn prove_good(&self, scene: &Scene) -> Result<(), String> {
-        let before = scene.site.host.world.applied();
-        let answer = self.send(scene, &self.row["good"]).await;
+    async fn prove_good(&self, fixture: &RouteFixture) -> Result<(), String> {
+        let before = fixture.site.host.world.applied();
+        let answer = self.send(fixture, &self.row["good"]).await;
         let is_as_expected = match self.row["refused"].as_str() {
             // These two are the answers to a mistake in the body.
             Some(_)
@@ -113,7 +113,7 @@ impl Route<'_> {
             }
             Some(code) => !answer.status.is_success() && answer.code() == code,
             None => {
-                let is_unchanged = changes_since(&scene.site.host, before).is_empty();
+                let is_unchanged = changes_since(&fixture.site.host, before).is_empty();
                 answer.status.is_success() && is_unchanged == self.row.get("writes_nothing").is_some()
             }
         };
@@ -122,49 +122,49 @@ impl Route<'_> {
             .ok_or_else(|| format!("the good request got {} {}", answer.status, answer.body))
     }
 
-    async fn send(&self, scene: &Scene, members: &Value) -> Answer {
+    async fn send(&self, fixture: &RouteFixture, members: &Value) -> Answer {
         let path = self.row["path"].as_str().unwrap_or(self.path);
-        let mut client = scene.caller.clone().with("content-type", self.media_type);
+        let mut client = fixture.caller.clone().with("content-type", self.media_type);
         if let Some(tag) = self.row["if_match"].as_str() {
             client = client.with("if-match", tag);
         }
         match self.row["file"].as_str() {
             Some(name) => {
                 let path = format!("{path}?{}", query_text(members));
-                scene.send(&client, self.method, &path, scene.file_named(name)).await
+                fixture.send(&client, self.method, &path, fixture.file_named(name)).await
             }
             None => {
-                scene.send(&client, self.method, path, scene.filled(&members.to_string()).into_bytes()).await
+                fixture.send(&client, self.method, path, fixture.filled(&members.to_string()).into_bytes()).await
             }
         }
     }
 }
 
 /// The two hosts of [`Site`], with what one row needs.
-struct Scene {
-    site: Site,
+struct RouteFixture {
+    site: FailoverFixture,
     caller: Client,
     last_answer: Value,
 }
 
-impl Scene {
+impl RouteFixture {
     async fn of(row: &Value) -> Result<Self, String> {
-        let site = Site::start().await;
+        let site = FailoverFixture::start().await;
         let caller = match row["caller"].as_str() {
             Some("user") => site.host.user("ana@a.net", "administrator", &[]).await,
             _ => site.host.local(),
         };
-        let mut scene = Self { site, caller, last_answer: Value::Null };
+        let mut fixture = Self { site, caller, last_answer: Value::Null };
         for step in row["before"].as_array().into_iter().flatten() {
             match step.as_str() {
-                Some(name) => scene.arrange(name).await,
-                None => scene.request(step).await?,
+                Some(name) => fixture.arrange(name).await,
+                None => fixture.request(step).await?,
             }
         }
         if row["caller"] == "stranger" {
-            scene.caller = scene.site.host.client();
+            fixture.caller = fixture.site.host.client();
         }
-        Ok(scene)
+        Ok(fixture)
     }
 
     async fn request(&mut self, step: &Value) -> Result<(), String> {

@@ -14,7 +14,7 @@ use sensors::LiveCapture;
 
 use super::frames::{FRAGMENT, HOP_BY_HOP, ICMP, Packet, TCP};
 use super::world::{WIRE, World, isolated, nft, on_devices};
-use super::{Draw, HOUR, NOW, block, ip, open_with};
+use super::{Prng, HOUR, NOW, block, ip, open_with};
 use crate::support::{not_run, output_of, wait_until};
 
 /// Whether the binary contains the XDP program and this kernel loads it; prints the reason if not.
@@ -373,7 +373,7 @@ const NETWORKS: [&str; 6] =
     ["10.77.0.0/16", "10.77.0.2/31", "10.77.0.3/32", "10.77.1.0/24", "fd77::/64", "fd77::2/128"];
 
 /// A pseudo-random change, which is also made to the desired state.
-fn change(draw: &mut Draw, desired: &mut Desired) -> Change {
+fn change(draw: &mut Prng, desired: &mut Desired) -> Change {
     let address = ip(SOURCES[draw.below(4) as usize]);
     let net: IpNet = NETWORKS[draw.below(6) as usize].parse().unwrap();
     let until = NOW.after(HOUR);
@@ -435,7 +435,7 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
     with_wire(TEST, |world| {
         world.connect_peer(TEST);
         let mut desired = Desired::default();
-        let mut draw = Draw(0x2545_f491_4f6c_dd1d);
+        let mut draw = Prng(0x2545_f491_4f6c_dd1d);
         let mut dropped = 0;
         for round in 0..30 {
             let layout = if round % 3 == 0 { on_devices(&[WIRE]) } else { closing_ports() };

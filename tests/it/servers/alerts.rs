@@ -33,14 +33,14 @@ const DEADLINES: u32 = 3;
 type Expected<'a> = (&'a str, &'a str);
 
 /// A cluster with an operator who gets its mails and webhook messages.
-struct Site {
+struct AlertFixture {
     lab: Lab,
     mail: SmtpServer,
     webhook: webhook::Server,
     folder: Scratch,
 }
 
-impl Site {
+impl AlertFixture {
     /// Hosts without an engine service; `None` without root.
     fn bare(test: &str) -> Option<Self> {
         Self::with_patience(test, 2)
@@ -180,7 +180,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for AlertFixture {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("{}", self.lab.attempt(Host1, "alerts --all").1);

@@ -27,7 +27,7 @@ use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 pub(super) use self::call::Call;
-use self::customer::{Customer, Point};
+use self::customer::{Customer, ExpectedRows};
 use super::Lab;
 use super::lab::EMULATION_STARVES_HOSTS;
 use crate::real_systems;
@@ -170,7 +170,7 @@ fn replicate(lab: &Lab, customer: &mut Customer) {
 }
 
 /// The dataset is beside the replicas, so that the third host stays without a copy.
-fn back_up(lab: &Lab, customer: &mut Customer) -> Point {
+fn back_up(lab: &Lab, customer: &mut Customer) -> ExpectedRows {
     lab.run("backup dataset add vault --host host2 --keep-last 1");
     lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
     lab.run("backup job pause nightly");

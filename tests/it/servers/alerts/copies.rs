@@ -4,21 +4,21 @@ use std::fs;
 
 use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
-use super::Site;
+use super::AlertFixture;
 use crate::support::wait_for;
 
 /// Writes data that no copy can compress.
-fn write_noise(site: &Site, name: &str, mib: u32) {
+fn write_noise(site: &AlertFixture, name: &str, mib: u32) {
     site.lab.inside(name, &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"));
 }
 
-fn limit_link(site: &Site, rate: &str) {
+fn limit_link(site: &AlertFixture, rate: &str) {
     site.shell(Host1, &format!("tc qdisc replace dev eth0 root tbf rate {rate} burst 32k latency 50ms"));
 }
 
 #[test]
 fn copies_that_fail_or_are_missing_are_told_of() {
-    let Some(site) = Site::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
     site.lab.without_default_copies(
         "The alerts are about a job with a fixed target, and a server that it leaves out.",
     );
@@ -50,7 +50,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 #[test]
 #[ignore = "waits seven minutes until a copy is late: make test-alerts"]
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
-    let Some(site) = Site::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
     site.lab.without_default_copies("The alerts are about a job whose cycle the test changes.");
     site.run("server add pbx1 --grace 1");
     site.run("replication add offsite --to host2 --every 24h --servers pbx1 --no-measure");

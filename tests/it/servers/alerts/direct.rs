@@ -5,10 +5,10 @@ use std::fs;
 use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
-use super::{DEADLINES, RECIPIENT, Site};
+use super::{DEADLINES, RECIPIENT, AlertFixture};
 use crate::support::wait_for;
 
-impl Site {
+impl AlertFixture {
     /// Asserts that one mail and one incident have told of an alert's beginning, and of its end.
     fn was_sent_once(&self, alert: &Value, title: &str) {
         assert_eq!(self.mail.mails_to(RECIPIENT, title).len(), 2);
@@ -30,7 +30,7 @@ impl Site {
 
 #[test]
 fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
-    let Some(mut site) = Site::bare("a_cluster_without_a_majority_is_mailed_once") else { return };
+    let Some(mut site) = AlertFixture::bare("a_cluster_without_a_majority_is_mailed_once") else { return };
     site.lab.cluster.kill(Host2);
     site.lab.cluster.kill(Host3);
     let alert = site.tells_of(&[("no-leader", "")]);

@@ -2,10 +2,10 @@
 
 use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
-use super::{DEADLINES, RECIPIENT, Site};
+use super::{DEADLINES, RECIPIENT, AlertFixture};
 use crate::support::{wait_for, wait_until};
 
-impl Site {
+impl AlertFixture {
     fn wait_until_it_runs_on(&self, name: &str, host: &str) {
         wait_for(DEADLINES, &format!("{name} runs on {host}"), || {
             let vps = self.lab.vps(name);
@@ -16,7 +16,7 @@ impl Site {
 
 #[test]
 fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
-    let Some(mut site) = Site::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
+    let Some(mut site) = AlertFixture::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
     site.lab.without_default_copies("One of the servers must have no recovery point.");
     site.lab.add_pools("1G");
     for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
@@ -35,7 +35,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
             .any(|own| mail["subject"].to_string().contains(own))
     };
     let mails =
-        |site: &Site| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
+        |site: &AlertFixture| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
     let is_noticed = || site.lab.cluster.get(Host1, "/alerts").to_string().contains("the failover is manual");
     wait_until("the notice about the manual failover is open", is_noticed);
     let before = mails(&site);
@@ -76,7 +76,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
 
 #[test]
 fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
-    let Some(mut site) = Site::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
+    let Some(mut site) = AlertFixture::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
     site.run("server add pbx1 --host host2 --template registrar --check sip --grace 1");
     site.lab.kill_engine_service(Host1);
     wait_until("the log has the engine service as down", || {

@@ -6,14 +6,14 @@ use std::process::{Command, Stdio};
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
-use super::{ALLOW_OPERATOR, Site};
+use super::{ALLOW_OPERATOR, AlertFixture};
 use crate::clocks::FAKETIME;
 use crate::support::{KilledOnDrop, output_of, wait_until};
 use crate::wire_cluster::binary;
 
 #[test]
 fn a_dead_host_is_told_of_with_its_servers_and_customers() {
-    let Some(mut site) = Site::with_pools("a_dead_host_is_told_of", "1G") else { return };
+    let Some(mut site) = AlertFixture::with_pools("a_dead_host_is_told_of", "1G") else { return };
     site.lab.without_default_copies("The server must stay on its dead host.");
     site.run("customer add acme");
     site.run("server add pbx1 --host host2 --customer acme --template registrar --check sip --grace 1");
@@ -35,7 +35,7 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     assert!(site.kinds_about("pbx1").is_empty(), "one cause gives one alert");
 }
 
-impl Site {
+impl AlertFixture {
     /// Restarts a host with one text of its configuration replaced.
     pub(super) fn reconfigure(&mut self, place: DemoNamespace, old: &str, new: &str) {
         self.lab.cluster.reboot(place, |text| {
@@ -47,7 +47,7 @@ impl Site {
 
 #[test]
 fn a_host_that_does_not_protect_is_told_of() {
-    let Some(mut site) = Site::bare("a_host_that_does_not_protect_is_told_of") else { return };
+    let Some(mut site) = AlertFixture::bare("a_host_that_does_not_protect_is_told_of") else { return };
     let sensor = "[sensor]\ndevices = [\"eth0\"]";
     let changes = [
         ("no-sensor", sensor, "[sensor]\ndevices = []"),
@@ -82,12 +82,12 @@ fn a_host_that_does_not_protect_is_told_of() {
 
 #[test]
 fn a_copied_host_is_told_of() {
-    let Some(mut site) = Site::bare("a_copied_host_is_told_of") else { return };
+    let Some(mut site) = AlertFixture::bare("a_copied_host_is_told_of") else { return };
     let original = site.lab.cluster.data(Host3).parent().unwrap().to_owned();
     let copy = original.with_file_name("copy");
     site.lab.cluster.kill(Host3);
     output_of(Command::new("cp").arg("-a").arg(&original).arg(&copy));
-    let arrivals = |site: &Site, place| site.lab.cluster.log(place).matches("peer connected from=3 ").count();
+    let arrivals = |site: &AlertFixture, place| site.lab.cluster.log(place).matches("peer connected from=3 ").count();
     let before = [Host1, Host2].map(|place| (place, arrivals(&site, place)));
     site.lab.cluster.restart(Host3);
     // The status still says "active" from before, and the first to connect counts as the original.

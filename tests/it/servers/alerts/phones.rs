@@ -9,7 +9,7 @@ use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
 use super::set_up::registrar;
-use super::{DEADLINES, Site};
+use super::{DEADLINES, AlertFixture};
 use crate::servers::telephone::create_pbx;
 use crate::support::{thread_in, wait_for};
 
@@ -33,11 +33,11 @@ password = PASSWORD
 pub(super) struct Phones(Stop, Option<JoinHandle<()>>);
 
 impl Phones {
-    fn register_at(site: &Site, address: &str) -> Self {
+    fn register_at(site: &AlertFixture, address: &str) -> Self {
         Self::from_port(site, address, 41_000)
     }
 
-    pub(super) fn from_port(site: &Site, address: &str, first_port: u16) -> Self {
+    pub(super) fn from_port(site: &AlertFixture, address: &str, first_port: u16) -> Self {
         let options = OfficeOptions {
             address: Office.ipv4().unwrap().into(),
             first_port,
@@ -63,7 +63,7 @@ impl Drop for Phones {
     }
 }
 
-impl Site {
+impl AlertFixture {
     /// Adds the servers `pbx` and `carrier`.
     pub(super) fn add_asterisk_with_trunk(&self, password: &str) {
         let trunk = TRUNK.replace("PASSWORD", password);
@@ -79,7 +79,7 @@ impl Site {
 
 #[test]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
-    let Some(site) = Site::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
+    let Some(site) = AlertFixture::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
     let office = Office.ipv4().unwrap();
     site.add_asterisk_with_trunk("forgotten");
     let _phones = Phones::register_at(&site, "10.77.0.20");
@@ -114,7 +114,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
 
 #[test]
 fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
-    let Some(site) = Site::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
+    let Some(site) = AlertFixture::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
     site.run("settings endpoints set 10.77.0.11 Switchboard");
     let system = registrar(&site);
     let phones = Phones::register_at(&site, "10.77.0.11");

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use traffic::namespaces::DemoNamespace::Host1;
 
-use super::Site;
+use super::AlertFixture;
 use crate::support::output_of;
 
 fn run_in_mounts_of(process: u32, script: &str) -> String {
@@ -21,7 +21,7 @@ fn run_in_mounts_of(process: u32, script: &str) -> String {
 
 #[test]
 fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
-    let Some(site) = Site::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
+    let Some(site) = AlertFixture::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
     site.lab.without_default_copies("A copy at work would keep the pool from being mounted read-only.");
     site.run("server add pbx1 --grace 1");
     let (service, mount) = site.lab.mount(Host1);
@@ -47,7 +47,7 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
 
 #[test]
 fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
-    let Some(site) = Site::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
+    let Some(site) = AlertFixture::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
     let (service, _) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);
     // A loop device that is detached while in use goes with its last user.
@@ -84,7 +84,7 @@ const WRITER: &[u8] = &[
 
 #[test]
 fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
-    let Some(mut site) = Site::bare("a_machine_that_a_full_pool_has_paused") else { return };
+    let Some(mut site) = AlertFixture::bare("a_machine_that_a_full_pool_has_paused") else { return };
     site.lab.start_engine_service(Host1, false);
     site.run("storage init --kind qcow2 --loop 256M");
     site.run("network add LAN 10.77.0.0/24 --bridge br0");

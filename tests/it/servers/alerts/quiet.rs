@@ -8,7 +8,7 @@ use traffic::namespaces::DemoNamespace::{Host1, Host2, Office};
 use traffic::stop::Stop;
 
 use super::phones::Phones;
-use super::{DEADLINES, Site};
+use super::{DEADLINES, AlertFixture};
 use crate::servers::telephone::Call;
 use crate::support::wait_for;
 
@@ -17,7 +17,7 @@ const CALL: Duration = Duration::from_secs(20);
 
 #[test]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
-    let Some(mut site) = Site::with_patience("honest_traffic_raises_no_alert", 300) else { return };
+    let Some(mut site) = AlertFixture::with_patience("honest_traffic_raises_no_alert", 300) else { return };
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
     site.run("server add pbx2 --template registrar --grace 1 --address 10.77.0.22");
@@ -41,8 +41,8 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
 }
 
 /// Returns the number of its steps.
-fn round(site: &mut Site) -> usize {
-    let steps: [&dyn Fn(&mut Site); 7] = [
+fn round(site: &mut AlertFixture) -> usize {
+    let steps: [&dyn Fn(&mut AlertFixture); 7] = [
         &|site| drop(site.run("server restart pbx --now")),
         &|site| drop(site.run("server move pbx2 --to host2")),
         &|site| site.lab.cluster.restart_with(Host1, &[]),

@@ -12,7 +12,7 @@ use ipnet::IpNet;
 use log_format::time::Timestamp;
 use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3, Office};
 
-use super::{RECIPIENT, Site};
+use super::{RECIPIENT, AlertFixture};
 use crate::support::{KilledOnDrop, Scratch, output_of, thread_in, wait_for, wait_until};
 use crate::wire_cluster::binary;
 
@@ -23,7 +23,7 @@ fn in_days(days: u64) -> Timestamp {
 }
 
 /// Issues a licence, and applies it.
-fn apply_license(site: &Site, days: u64) {
+fn apply_license(site: &AlertFixture, days: u64) {
     let folder = &site.folder;
     let line = format!(
         "license issue --customer Acme --key D14D7D0E --hosts 3 --expires {:.10}",
@@ -46,7 +46,7 @@ pub(in crate::servers) fn write_countries(folder: &Scratch) -> PathBuf {
 
 #[test]
 fn matters_of_set_up_are_told_of() {
-    let Some(site) = Site::bare("matters_of_set_up_are_told_of") else { return };
+    let Some(site) = AlertFixture::bare("matters_of_set_up_are_told_of") else { return };
     site.run(&format!("notifications set --recipients {RECIPIENT},gone@example.net"));
     site.run("settings mode watch");
     site.run("feeds add lost http://10.77.0.66:1/list.txt");
@@ -80,7 +80,7 @@ fn matters_of_set_up_are_told_of() {
 }
 
 /// Starts a telephone system on the machine of the first host.
-pub(super) fn registrar(site: &Site) -> KilledOnDrop {
+pub(super) fn registrar(site: &AlertFixture) -> KilledOnDrop {
     let mut command = site.lab.cluster.network.run_in(Host1, binary());
     let process = KilledOnDrop(command.arg("registrar").stdout(std::process::Stdio::null()).spawn().unwrap());
     site.lab.register_at("10.77.0.11");
@@ -89,7 +89,7 @@ pub(super) fn registrar(site: &Site) -> KilledOnDrop {
 
 #[test]
 fn traffic_that_is_not_protected_is_told_of() {
-    let Some(mut site) = Site::bare("traffic_that_is_not_protected_is_told_of") else { return };
+    let Some(mut site) = AlertFixture::bare("traffic_that_is_not_protected_is_told_of") else { return };
     let reports = "[sensor]\nhep = \"127.0.0.1:9060\"\n";
     site.reconfigure(Host3, "[sensor]\n", reports);
     wait_until("the host is back", || site.lab.cluster.is_whole());
@@ -132,7 +132,7 @@ fn traffic_that_is_not_protected_is_told_of() {
 }
 
 /// The system on the first host answers on another port, and has a phone that uses TLS.
-fn use_other_ports(site: &Site) {
+fn use_other_ports(site: &AlertFixture) {
     let network = &site.lab.cluster.network;
     let serve = || {
         let socket = UdpSocket::bind("10.77.0.11:5160").unwrap();

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use traffic::namespaces::DemoNamespace::Host1;
 
-use super::{DEADLINES, Site};
+use super::{DEADLINES, AlertFixture};
 use crate::support::wait_for;
 
 const FREEZE: &str = "kill -STOP $(pidof palisade)";
@@ -13,7 +13,7 @@ const THAW: &str = "kill -CONT $(pidof palisade)";
 
 #[test]
 fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
-    let Some(site) = Site::with_pools("a_frozen_telephone_system_gives_one_mail", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("a_frozen_telephone_system_gives_one_mail", "1G") else { return };
     site.run("server add pbx1 --template registrar --grace 1 --address 10.77.0.20");
     site.run("server add pbx2 --template registrar --grace 1 --check sip --restart-when-silent on");
     site.run("server add web --grace 1");
@@ -47,7 +47,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
 
 #[test]
 fn a_restart_that_does_not_help_does_not_end_the_alert() {
-    let Some(site) = Site::with_pools("a_restart_that_does_not_help", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("a_restart_that_does_not_help", "1G") else { return };
     site.run("server add pbx1 --template registrar --grace 5 --check sip");
     site.wait_for_state("pbx1", "running");
     site.lab.inside("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
@@ -62,7 +62,7 @@ fn a_restart_that_does_not_help_does_not_end_the_alert() {
 
 #[test]
 fn servers_that_end_fail_or_forge_addresses_are_told_of() {
-    let Some(site) = Site::with_pools("servers_that_end_fail_or_forge_addresses", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("servers_that_end_fail_or_forge_addresses", "1G") else { return };
     site.shell(Host1, "ip link add br1 up type bridge");
     site.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
     site.run("server add unplugged --network VOICE --grace 1");

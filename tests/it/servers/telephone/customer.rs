@@ -23,7 +23,7 @@ const PROGRESS: usize = 3;
 type Rows = BTreeSet<String>;
 
 /// What a copy must have, and what it cannot have.
-pub(super) struct Point {
+pub(super) struct ExpectedRows {
     before: Rows,
     after: Rows,
 }
@@ -87,7 +87,7 @@ impl Customer {
     }
 
     /// Has the server copied, and returns what the copy holds.
-    pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> Point {
+    pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> ExpectedRows {
         self.has_all(&mut Database::reach());
         let before = self.owed.clone();
         copy();
@@ -95,7 +95,7 @@ impl Customer {
         self.has_noticed_nothing();
         let after = self.next_rows();
         self.owed.extend(after.clone());
-        Point { before, after }
+        ExpectedRows { before, after }
     }
 
     /// Has the server moved. Rows that are acknowledged meanwhile are owed, too.
@@ -106,7 +106,7 @@ impl Customer {
     }
 
     /// The server has started from a copy.
-    pub(super) fn continues_from(&mut self, point: Point) {
+    pub(super) fn continues_from(&mut self, point: ExpectedRows) {
         // The former server has ended, but its last answer may not have been read yet.
         self.next_rows();
         self.owed = point.before;

@@ -106,14 +106,14 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
 }
 
 /// The reference guest in a QEMU that the test has started, with QEMU's defaults.
-struct Bare<'a> {
+struct BareQemu<'a> {
     lab: &'a Lab,
     qemu: Child,
     folder: Scratch,
     place: DemoNamespace,
 }
 
-impl<'a> Bare<'a> {
+impl<'a> BareQemu<'a> {
     /// With `is_target` it waits for a machine, and has an empty disk.
     fn start(lab: &'a Lab, place: DemoNamespace, is_target: bool) -> Self {
         let (folder, guest) =
@@ -166,7 +166,7 @@ impl<'a> Bare<'a> {
     }
 }
 
-impl Drop for Bare<'_> {
+impl Drop for BareQemu<'_> {
     fn drop(&mut self) {
         let _ended = self.qemu.kill().and_then(|()| self.qemu.wait());
     }
@@ -210,7 +210,7 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     };
     create(&lab, "reference-machine", "--memory 512M");
     in_office(&lab, || {
-        let mut bare = Bare::start(&lab, Host1, false);
+        let mut bare = BareQemu::start(&lab, Host1, false);
         let [mut own, mut theirs] = [Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
             let (call, line) =

@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
-use super::customer::{Customer, Point};
+use super::customer::{Customer, ExpectedRows};
 use super::{Lab, PBX, Store, act, bare_lab, create, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
@@ -32,7 +32,7 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send)
 }
 
 /// Runs a job while the customer works, and cuts all hosts off.
-fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut Customer, line: &str) -> Point {
+fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut Customer, line: &str) -> ExpectedRows {
     let point = customer.works_during(|| drop(act(lab, line)));
     lab.lose_hosts();
     point
