@@ -11,7 +11,7 @@ use projections::decide::RecordedSystem;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use crate::auth::{Auth, Cookie, LocalToken, ServerNames, lock};
+use crate::auth::{Auth, Cookie, LocalToken, AllowedHosts, lock};
 use crate::console::ConsoleFiles;
 use crate::limits::Limits;
 use crate::audit_queue::AuditQueue;
@@ -68,7 +68,7 @@ pub(crate) struct App {
     pub(crate) host_name: String,
     pub(crate) version: String,
     pub(crate) build: String,
-    pub(crate) names: RwLock<ServerNames>,
+    pub(crate) names: RwLock<AllowedHosts>,
     pub(crate) certificates: crate::tls::CertificatesByName,
     sign_ins: Mutex<SignInQueue>,
     audit_queue: Mutex<AuditQueue>,
@@ -119,7 +119,7 @@ impl App {
             host_name,
             version,
             build,
-            names: RwLock::new(ServerNames::new(names, &transport)),
+            names: RwLock::new(AllowedHosts::new(names, &transport)),
             certificates: Default::default(),
             sign_ins: Mutex::default(),
             audit_queue: Mutex::default(),

@@ -66,7 +66,7 @@ use crate::packet::{self, Datagram, Packet};
 use crate::policy::{DNS, Policy};
 use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
-use crate::servers::{CardId, Servers};
+use crate::servers::{CardId, ServerLookup};
 use crate::service::reader::Reader;
 use crate::signalling::recorder::Recorder;
 use crate::statistics::Statistics;
@@ -112,7 +112,7 @@ pub struct Engine {
     prefix_walk: PrefixWalk,
     walks: Walks,
     outbound: Outbound,
-    servers: Servers,
+    servers: ServerLookup,
     /// The packets that servers have lately sent with foreign addresses.
     forged: Outbound,
     outgoing: Outgoing,
@@ -224,7 +224,7 @@ impl Engine {
             prefix_walk: PrefixWalk::new(key),
             walks: Walks::new(key),
             outbound: Outbound::new(key),
-            servers: Servers::new(&policy.servers, key),
+            servers: ServerLookup::new(&policy.servers, key),
             forged: Outbound::new(key),
             outgoing: Outgoing::new(key),
             suspicions: VecDeque::new(),
@@ -257,7 +257,7 @@ impl Engine {
         self.bad_registrations.set_policy(&policy);
         self.user_agents.set_blocked(policy.blocked_user_agents.clone());
         self.streams.set_websocket_ports(policy.websocket_ports.clone());
-        self.servers = Servers::new(&policy.servers, self.key);
+        self.servers = ServerLookup::new(&policy.servers, self.key);
         self.service.follow(&policy.followed);
         self.prepared = PreparedPolicy::new(policy);
         self.follow_servers();

@@ -50,7 +50,7 @@ pub struct ForwardedPorts {
 pub(crate) struct CardId(u16);
 
 /// The virtual servers, prepared for lookups.
-pub(crate) struct Servers {
+pub(crate) struct ServerLookup {
     all: Vec<VirtualServer>,
     /// Each card, with the index of its server.
     cards: Vec<(Card, usize)>,
@@ -58,7 +58,7 @@ pub(crate) struct Servers {
     by_address: HashMap<IpAddr, usize, Key>,
 }
 
-impl Servers {
+impl ServerLookup {
     pub(crate) fn new(all: &[VirtualServer], key: Key) -> Self {
         let (mut by_mac, mut by_address) = (HashMap::with_hasher(key), HashMap::with_hasher(key));
         let mut cards: Vec<(Card, usize)> = Vec::new();

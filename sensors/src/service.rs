@@ -34,7 +34,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use activity::Activity;
-pub use tracker::{Arrival, Server, Tracker};
+pub use tracker::{Arrival, TrackedServer, Tracker};
 
 /// A contact that a telephone system has registered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,7 +34,7 @@ use crate::workload::{Submission, Workload};
 pub use self::damage::is_panic_caught;
 use self::members::{Administrator, AdminAction};
 pub use self::phases::{run, run_with, run_with_servers, shrink};
-use self::servers::Servers;
+use self::servers::SimulatedServers;
 
 /// Maximum time before the driver handles its inputs.
 const ITERATION_WITHIN: Duration = Duration::from_micros(500);
@@ -241,7 +241,7 @@ pub(crate) struct World {
     /// Waiting reads, with their host and start time.
     reads: BTreeMap<Ticket, (HostId, Duration)>,
     workload: Workload,
-    servers: Option<Servers>,
+    servers: Option<SimulatedServers>,
     checks: Checks,
     trace: Trace,
     counters: Counters,
@@ -282,7 +282,7 @@ impl World {
             is_calm: false,
             reads: BTreeMap::new(),
             workload,
-            servers: site.map(|site| Servers { site, reads: BTreeMap::new() }),
+            servers: site.map(|site| SimulatedServers { site, reads: BTreeMap::new() }),
             checks: Checks::new(founders),
             trace,
             counters: Counters::default(),

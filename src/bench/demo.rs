@@ -34,7 +34,7 @@ use cli::address::seconds;
 use self::customers::CUSTOMERS;
 use self::hosts::Hosts;
 use self::outage::Outage;
-use self::servers::{STAND_IN, Servers};
+use self::servers::{STAND_IN, EngineServices};
 use self::topology::Topology;
 use self::traffic::Traffic;
 
@@ -88,7 +88,7 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     println!("{}", topology.description());
     countries::give(topology.hosts(), folder)?;
     // Before the hosts, so that it is dropped after them: a host would start its server again.
-    let servers = if arguments.no_servers { None } else { Servers::prepare(&topology, &arguments.template)? };
+    let servers = if arguments.no_servers { None } else { EngineServices::prepare(&topology, &arguments.template)? };
     if let Some(servers) = &servers {
         servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;
     }
@@ -123,7 +123,7 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
 fn watch(
     arguments: &Arguments,
     hosts: &mut Hosts,
-    customers: Option<(&Servers<'_>, &Traffic)>,
+    customers: Option<(&EngineServices<'_>, &Traffic)>,
     stop: &Stop,
 ) -> anyhow::Result<()> {
     let started = Instant::now();

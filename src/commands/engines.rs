@@ -6,7 +6,7 @@ use anyhow::Context;
 use cli::Failure;
 use engines::{Lifetime, User};
 use log_format::event::{Problem, ProblemCode};
-use traffic::registrar::server::Server;
+use traffic::registrar::server::RegistrarServer;
 use traffic::registrar::{RegistrarOptions, numbered_accounts};
 use traffic::stop::Stop;
 
@@ -68,6 +68,6 @@ pub(super) fn registrar() -> Result<(), Failure> {
         accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS),
         ..RegistrarOptions::default()
     };
-    let server = Server::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
+    let server = RegistrarServer::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
     Ok(server.run(&stop, |_| {}).context("run the registrar")?)
 }

@@ -53,7 +53,7 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
     let config = config::load(&arguments.config)?;
     let output = Output::open(arguments.log_file.as_deref())?;
     start_log(arguments, output.clone())?;
-    let announce = |address: &str, server: &api::Server| {
+    let announce = |address: &str, server: &api::HttpServer| {
         if !console::is_built() {
             try_line(format_args!("API: {address}"));
             tracing::warn!("{NO_CONSOLE}");

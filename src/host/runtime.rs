@@ -98,7 +98,7 @@ pub fn run(
     config: &Config,
     log_file: Option<&Path>,
     files: api::ConsoleFiles,
-    announce: impl FnOnce(&str, &api::Server) -> anyhow::Result<()>,
+    announce: impl FnOnce(&str, &api::HttpServer) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
     let company = compute::tasks::start_engine_service(&config.engines);
@@ -121,8 +121,8 @@ pub fn run(
         ConsoleSecurity::PlainOnLoopback => "http",
         ConsoleSecurity::HostCertificate | ConsoleSecurity::Files { .. } => "https",
     };
-    let console = format!("{scheme}://{}", host.server.address());
-    announce(&console, &host.server)?;
+    let console = format!("{scheme}://{}", host.http_server.address());
+    announce(&console, &host.http_server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
     let ended = tokio.block_on(host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
@@ -243,7 +243,7 @@ impl Host {
         self.stop.send_replace(true);
         DataDirectory::open(&self.handle.data).remove(LOCAL_TOKEN);
         let ended = tokio.block_on(async {
-            let _ = tokio::time::timeout(DRAIN, self.server.finished()).await; // Open connections are closed then.
+            let _ = tokio::time::timeout(DRAIN, self.http_server.finished()).await; // Open connections are closed then.
             self.handle.inbox.stop();
             self.transport.shutdown().await;
             tokio::task::spawn_blocking(|| self.driver.join()).await

@@ -24,7 +24,7 @@ use traffic::phones::office::{self, OfficeStats, OfficeOptions};
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
 use traffic::probe::{ProbeNumber, RunId};
-use traffic::registrar::server::{Report, Server};
+use traffic::registrar::server::{Report, RegistrarServer};
 use traffic::registrar::{
     Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts, password_of,
 };
@@ -280,7 +280,7 @@ fn the_relay_forwards_both_directions_until_stopped() {
 pub(crate) struct Registrar {
     pub(crate) address: SocketAddr,
     pub(crate) stop: Stop,
-    server: Arc<Server>,
+    server: Arc<RegistrarServer>,
     reports: Arc<Mutex<Vec<Report>>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -292,7 +292,7 @@ impl Registrar {
 
     /// Binds in the calling thread, so that the registrar is in that thread's namespace.
     pub(crate) fn start_at(listen: SocketAddr, options: RegistrarOptions, tap: Option<Tap>) -> Self {
-        let server = Arc::new(Server::bind(&[listen], options, tap).unwrap());
+        let server = Arc::new(RegistrarServer::bind(&[listen], options, tap).unwrap());
         let (stop, reports) = (Stop::new(), Arc::new(Mutex::new(Vec::new())));
         let thread = thread::spawn({
             let (server, stop, reports) = (Arc::clone(&server), stop.clone(), Arc::clone(&reports));

@@ -26,12 +26,12 @@ struct Posted {
 }
 
 /// A server that asks for a pause at the first message, and accepts all others.
-pub(crate) struct Server {
+pub(crate) struct WebhookServer {
     address: SocketAddr,
     received: Arc<Mutex<Vec<Posted>>>,
 }
 
-impl Server {
+impl WebhookServer {
     /// A server at an address of the calling thread's namespace.
     pub(crate) fn start_at(address: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).unwrap();
@@ -101,7 +101,7 @@ fn read(stream: &mut impl BufRead) -> Posted {
 
 #[test]
 fn incidents_are_sent_signed_and_repeated_until_accepted() {
-    let server = Server::start_at("127.0.0.1");
+    let server = WebhookServer::start_at("127.0.0.1");
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
         let outside = format!("[outside]\nallow = [\"127.0.0.1\"]\nwebhook_key = \"{KEY}\"\n");

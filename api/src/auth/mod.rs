@@ -29,7 +29,7 @@ use tokio::time::Instant;
 
 use self::back_off::BackOff;
 pub(crate) use self::cross_site::{check_origin, check_token};
-pub(crate) use self::names::ServerNames;
+pub(crate) use self::names::AllowedHosts;
 use self::one_time::OneTimePasswords;
 pub(crate) use self::one_time::generate_password;
 pub use self::secret::{LocalToken, NotALocalToken};

@@ -16,12 +16,12 @@ use crate::tls::{CertificatesByName, Transport};
 
 /// Configured names, those in the certificate, `localhost`, and every IP address: an address cannot
 /// be pointed elsewhere.
-pub(crate) struct ServerNames {
+pub(crate) struct AllowedHosts {
     names: Vec<String>,
     certificate: Option<CertificateDer<'static>>,
 }
 
-impl ServerNames {
+impl AllowedHosts {
     pub(crate) fn new(mut names: Vec<String>, transport: &Transport) -> Self {
         names.push("localhost".to_owned());
         let certificate = match transport {

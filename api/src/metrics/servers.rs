@@ -11,7 +11,7 @@ use crate::dto::compute::ComputeView;
 use crate::ports::ServerHealth;
 
 /// What is known of one server.
-struct Server<'a> {
+struct ServerMetrics<'a> {
     labels: String,
     state: ServerState,
     is_wanted: bool,
@@ -26,14 +26,14 @@ struct Server<'a> {
     month: (projections::decide::Downtime, std::time::Duration),
 }
 
-impl Server<'_> {
+impl ServerMetrics<'_> {
     fn service(&self) -> Option<&Service> {
         self.health.map(|health| &health.service)
     }
 }
 
 /// The name of a gauge, its help, and its value for a server.
-type Gauge = (&'static str, &'static str, fn(&Server<'_>) -> Option<f64>);
+type Gauge = (&'static str, &'static str, fn(&ServerMetrics<'_>) -> Option<f64>);
 
 const GAUGES: &[Gauge] = &[
     ("palisade_vps_wanted", "Whether a server is to run.", |of| Some(of.is_wanted.into())),
@@ -119,7 +119,7 @@ pub(super) fn exposition(app: &App) -> String {
         let month = views.compute.usage().month_at(now);
         let down = views.compute.downtime(month, (&vps.profile.partition, vps.id), now);
         let all = views.compute.usage().part_in(month, vps.created_at, now);
-        Server {
+        ServerMetrics {
             month: (down, all.saturating_sub(down.unplanned + down.planned + down.stopped + down.unknown)),
             labels: format!(r#"server="{name}",partition="{partition}""#),
             state: shown.true_state(vps),
@@ -133,7 +133,7 @@ pub(super) fn exposition(app: &App) -> String {
         }
     }));
     to.family(Kind::Gauge, "palisade_vps_state", "Always 1, with a server's state as a label.");
-    for Server { labels, state, .. } in &own {
+    for ServerMetrics { labels, state, .. } in &own {
         to.line(format_args!(r#"palisade_vps_state{{{labels},state="{state}"}} 1"#));
     }
     for (name, help, value_of) in GAUGES {
@@ -147,7 +147,7 @@ pub(super) fn exposition(app: &App) -> String {
     to.text
 }
 
-fn peers(to: &mut Exposition, servers: &[Server<'_>]) {
+fn peers(to: &mut Exposition, servers: &[ServerMetrics<'_>]) {
     type PeerGauge = (&'static str, &'static str, fn(&QualityPoint) -> Option<f64>);
     let gauges: [PeerGauge; 3] = [
         (
@@ -164,7 +164,7 @@ fn peers(to: &mut Exposition, servers: &[Server<'_>]) {
     ];
     for (name, help, value_of) in gauges {
         to.family(Kind::Gauge, name, help);
-        for Server { labels, health, .. } in servers {
+        for ServerMetrics { labels, health, .. } in servers {
             for peer in health.iter().flat_map(|health| &health.peers) {
                 if let Some((side, value)) = peer.side.as_ref().zip(peer.points.first().and_then(value_of)) {
                     to.line(format_args!(

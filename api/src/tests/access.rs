@@ -116,7 +116,7 @@ async fn only_the_local_command_line_makes_one_time_passwords() {
     let path = "/api/v1/one-time-passwords";
     let answer = host.signed_in().await.send(Method::POST, path, "").await;
     assert_eq!((answer.status, answer.code().as_str()), (StatusCode::FORBIDDEN, "local_only"));
-    let older = host.server.issue_one_time_password().unwrap();
+    let older = host.http_server.issue_one_time_password().unwrap();
     let answer = host.local().send(Method::POST, path, "").await;
     assert_eq!(answer.status, StatusCode::CREATED);
     let newer = answer.json()["password"].as_str().unwrap().to_owned();
@@ -132,7 +132,7 @@ async fn only_the_local_command_line_makes_one_time_passwords() {
 #[tokio::test]
 async fn a_password_opens_one_session_despite_parallel_attempts() {
     let host = Host::start();
-    let password = json!({ "password": host.server.issue_one_time_password().unwrap() });
+    let password = json!({ "password": host.http_server.issue_one_time_password().unwrap() });
     let client = host.client();
     let attempt = || client.post("/api/v1/session", &password);
     let (one, two, three) = tokio::join!(attempt(), attempt(), attempt());
@@ -145,7 +145,7 @@ async fn a_wrong_password_gets_the_same_answer_as_without_a_pending_one() {
     let host = Host::start();
     let attempt = json!({ "password": "00000-00000-00000-00000-00000" });
     let without = host.client().post("/api/v1/session", &attempt).await;
-    host.server.issue_one_time_password().unwrap();
+    host.http_server.issue_one_time_password().unwrap();
     let with = host.client().post("/api/v1/session", &attempt).await;
     assert_eq!(with.code(), "wrong_password");
     let shown =
@@ -156,7 +156,7 @@ async fn a_wrong_password_gets_the_same_answer_as_without_a_pending_one() {
 #[tokio::test]
 async fn guessing_is_slowed_down() {
     let host = Host::start();
-    let password = host.server.issue_one_time_password().unwrap();
+    let password = host.http_server.issue_one_time_password().unwrap();
     let mut wrong = 0;
     // Each guess makes the next wait longer; a slow machine may hash through the first waits.
     while host.client().post("/api/v1/session", &json!({ "password": "guess" })).await.code()
@@ -174,7 +174,7 @@ async fn guessing_is_slowed_down() {
 #[tokio::test]
 async fn spaces_and_capitals_in_a_password_are_ignored() {
     let host = Host::start();
-    let password = host.server.issue_one_time_password().unwrap();
+    let password = host.http_server.issue_one_time_password().unwrap();
     let typed = format!("  {} ", password.replace('-', " ").to_uppercase());
     let answer = host.client().post("/api/v1/session", &json!({ "password": typed })).await;
     assert_eq!(answer.status, StatusCode::OK);
@@ -200,7 +200,7 @@ async fn a_session_can_be_shown_and_ended() {
 #[tokio::test]
 async fn the_cookie_has_strict_attributes() {
     let host = Host::start();
-    let password = host.server.issue_one_time_password().unwrap();
+    let password = host.http_server.issue_one_time_password().unwrap();
     let answer = host.client().post("/api/v1/session", &json!({ "password": password })).await;
     let cookie = answer.header("set-cookie");
     assert!(cookie.starts_with("palisade-session="), "{cookie}");
@@ -263,7 +263,7 @@ palisade_api_connections_refused_total 2
 #[tokio::test]
 async fn a_sign_in_without_a_leader_reaches_the_log_later() {
     let host = Host::start();
-    let (reporter, this) = (host.server.sign_in_reporter(), log_format::ids::HostId::new(1));
+    let (reporter, this) = (host.http_server.sign_in_reporter(), log_format::ids::HostId::new(1));
     host.world.fail(crate::ports::SubmitError::NoLeader { hint: None });
     let (one, other) = (host.signed_in().await, host.signed_in().await);
     assert_eq!(one.delete("/api/v1/sessions").await.json()["ended"], 1);
@@ -284,7 +284,7 @@ async fn a_sign_in_without_a_leader_reaches_the_log_later() {
 #[tokio::test]
 async fn session_sources_are_known_until_sign_out() {
     let host = Host::start();
-    let sources = host.server.session_sources();
+    let sources = host.http_server.session_sources();
     assert!(host.local().get("/api/v1/summary").await.status.is_success());
     assert!(sources.now().is_empty(), "the command line is no session");
     let client = host.signed_in().await;

@@ -39,7 +39,7 @@ async fn a_repeated_request_gets_no_second_secret() {
     assert_eq!(again.json()["token"], first["id"]);
     let token = first["token"].as_str().unwrap();
     assert_eq!(ana.delete(&format!("{TOKENS}/{token}")).await.code(), "not_found");
-    host.server.sign_in_reporter().run_once(HostId::new(1)).await.unwrap();
+    host.http_server.sign_in_reporter().run_once(HostId::new(1)).await.unwrap();
     assert!(!host.local().get("/api/v1/log").await.body.contains(token));
 }
 
@@ -62,7 +62,7 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
     assert_eq!(token.get("/api/v1/blocks").await.code(), "unauthenticated");
     let token = token.elsewhere(2);
     assert_eq!(token.delete("/api/v1/blocks/192.0.2.1").await.code(), "forbidden");
-    host.server.sign_in_reporter().run_once(HostId::new(1)).await.unwrap();
+    host.http_server.sign_in_reporter().run_once(HostId::new(1)).await.unwrap();
     let used = &ana.get(TOKENS).await.ok()["items"][0]["last_used"];
     assert_eq!([&used["address"], &used["client"]], ["127.0.0.2", "curl"]);
     let denied = &token.get("/api/v1/audit?result=denied").await.ok()["items"];

@@ -14,12 +14,12 @@ use tokio::sync::watch;
 
 use super::world::{METRICS_TOKEN, World, random};
 use crate::ports::{Ports, Reads, Submit};
-use crate::{Config, Limits, LocalToken, Server, Transport};
+use crate::{Config, Limits, LocalToken, HttpServer, Transport};
 
 /// A running server over a world.
 pub(super) struct Host {
     pub(super) world: Arc<World>,
-    pub(super) server: Server,
+    pub(super) http_server: HttpServer,
     pub(super) local_token: String,
     pub(super) stop: watch::Sender<bool>,
 }
@@ -72,12 +72,12 @@ impl Host {
         };
         let (stop, stopped) = watch::channel(false);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = Server::start(listener, config, ports, stopped).unwrap();
-        Self { world, server, local_token, stop }
+        let http_server = HttpServer::start(listener, config, ports, stopped).unwrap();
+        Self { world, http_server, local_token, stop }
     }
 
     pub(super) fn client(&self) -> Client {
-        Client { address: self.server.address(), source: Ipv4Addr::LOCALHOST, headers: vec![] }
+        Client { address: self.http_server.address(), source: Ipv4Addr::LOCALHOST, headers: vec![] }
     }
 
     /// A client with this host's local token.
@@ -87,7 +87,7 @@ impl Host {
 
     /// A client that has signed in, with cookie and token.
     pub(super) async fn signed_in(&self) -> Client {
-        let password = self.server.issue_one_time_password().unwrap();
+        let password = self.http_server.issue_one_time_password().unwrap();
         let answer =
             self.client().post("/api/v1/session", &serde_json::json!({ "password": password })).await;
         assert_eq!(answer.status, StatusCode::OK, "{}", answer.body);

@@ -12,7 +12,7 @@ use crate::{Limits, Transport};
 
 /// Sends bytes and reads until the server closes.
 async fn exchange(host: &Host, bytes: &[u8]) -> String {
-    let mut stream = TcpStream::connect(host.server.address()).await.unwrap();
+    let mut stream = TcpStream::connect(host.http_server.address()).await.unwrap();
     stream.write_all(bytes).await.unwrap();
     read_to_end(&mut stream).await
 }
@@ -42,7 +42,7 @@ async fn silent_and_slow_connections_are_closed() {
     let host = impatient();
     assert_eq!(exchange(&host, b"").await, "", "silent");
     assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\nX-A: ").await, "", "inside a header");
-    let mut stream = TcpStream::connect(host.server.address()).await.unwrap();
+    let mut stream = TcpStream::connect(host.http_server.address()).await.unwrap();
     stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     let answer = read_to_end(&mut stream).await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "answered once, then closed for idling: {answer}");
@@ -224,7 +224,7 @@ async fn the_server_stops_with_open_streams() {
     let stream = host.local().open(Method::GET, "/api/v1/events", "").await;
     host.stop.send(true).unwrap();
     let (ended, ()) =
-        tokio::join!(http_body_util::BodyExt::collect(stream.into_body()), host.server.finished());
+        tokio::join!(http_body_util::BodyExt::collect(stream.into_body()), host.http_server.finished());
     assert!(ended.is_ok(), "the stream was ended, not cut");
 }
 
@@ -267,8 +267,8 @@ mod tls {
     #[tokio::test]
     async fn a_session_over_tls_has_the_guarded_cookie() {
         let (host, connector) = secure(Limits::default());
-        let password = json!({ "password": host.server.issue_one_time_password().unwrap() }).to_string();
-        let stream = TcpStream::connect(host.server.address()).await.unwrap();
+        let password = json!({ "password": host.http_server.issue_one_time_password().unwrap() }).to_string();
+        let stream = TcpStream::connect(host.http_server.address()).await.unwrap();
         let name = ServerName::try_from("pbx.example").unwrap();
         let mut stream = connector.connect(name, stream).await.unwrap();
         assert_eq!(stream.get_ref().1.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));

@@ -270,7 +270,7 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     }
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(4_096).unwrap();
-    let mut stream = socket.connect(host.server.address()).await.unwrap();
+    let mut stream = socket.connect(host.http_server.address()).await.unwrap();
     let request = format!(
         "GET /api/v1/events?topics=attack HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {}\r\nLast-Event-ID: {seen}\r\n\r\n",
         host.local_token

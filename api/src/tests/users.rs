@@ -84,7 +84,7 @@ async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
     let ana = host.user("ana@a.net", "desk", &["system", "bank"]).await;
     assert_eq!(ana.post("/api/v1/blocks", &block).await.code(), "forbidden");
     assert!(!ana.get("/api/v1/log").await.ok().to_string().contains("shop"));
-    assert!(host.server.session_sources().now().is_empty(), "the firewall does not spare this user");
+    assert!(host.http_server.session_sources().now().is_empty(), "the firewall does not spare this user");
     local.put("/api/v1/roles/desk", &json!({ "privileges": ["sip.block"] })).await.ok();
     ana.post("/api/v1/blocks", &block).await.ok();
     assert_eq!(

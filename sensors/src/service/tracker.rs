@@ -42,7 +42,7 @@ const KIND: &[u8] = b"tracker";
 
 /// A virtual server of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Server {
+pub struct TrackedServer {
     /// What was seen at an address is forgotten when another server gets it.
     pub id: VpsId,
     /// Its partition, which shares the places for phones with the others.
@@ -83,7 +83,7 @@ impl Tracker {
     }
 
     /// Follows these servers and named systems from now on, and forgets all others.
-    pub fn follow(&mut self, servers: &[Server], named: &[IpNet], now: Timestamp) {
+    pub fn follow(&mut self, servers: &[TrackedServer], named: &[IpNet], now: Timestamp) {
         self.partitions = servers.iter().map(|server| (server.id, server.partition.clone())).collect();
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();

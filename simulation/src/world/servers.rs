@@ -33,14 +33,14 @@ pub(super) const WITHOUT: [Class; 7] = [
 ];
 
 /// The machines, and the reads that confirm their states, each with its start.
-pub(super) struct Servers {
+pub(super) struct SimulatedServers {
     pub(super) site: Site,
     pub(super) reads: BTreeMap<Ticket, (HostId, Duration)>,
 }
 
 impl World {
     pub(super) fn step_servers(&mut self) -> Result<(), Violation> {
-        let (now, Some(Servers { site, .. })) = (self.now, &mut self.servers) else { return Ok(()) };
+        let (now, Some(SimulatedServers { site, .. })) = (self.now, &mut self.servers) else { return Ok(()) };
         for (index, envelope) in self.checks.envelopes_after(site.model().applied()) {
             site.fold(index, &envelope)?;
         }
@@ -95,7 +95,7 @@ impl World {
 
     /// A read is answered; it may be one that confirms a host's state.
     pub(super) fn confirm(&mut self, ticket: Ticket) {
-        if let Some(Servers { site, reads }) = &mut self.servers
+        if let Some(SimulatedServers { site, reads }) = &mut self.servers
             && let Some((host, asked_at)) = reads.remove(&ticket)
         {
             site.confirmed(host, asked_at);

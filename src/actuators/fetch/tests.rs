@@ -17,13 +17,13 @@ const LIST: &str = "192.0.2.1\n192.0.2.2\n";
 const MOST: usize = 64 * 1024;
 
 /// A server on a loopback address that answers by a table and remembers what it was asked.
-struct Server {
+struct MockHttpServer {
     port: u16,
     ca: PathBuf,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
-impl Server {
+impl MockHttpServer {
     /// Its certificate is for `localhost` and 127.0.0.1.
     async fn start(name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
@@ -123,7 +123,7 @@ fn file(etag: Option<&str>) -> Result<Fetched, String> {
 
 #[tokio::test]
 async fn a_file_comes_once_and_its_tag_saves_the_next_time() {
-    let server = Server::start("tag").await;
+    let server = MockHttpServer::start("tag").await;
     assert_eq!(server.get("/list").await, file(Some("\"one\"")));
     let url = format!("https://localhost:{}/list", server.port);
     let again = server.get_with(&server.fetcher(), &url, Some("\"one\"")).await;
@@ -133,7 +133,7 @@ async fn a_file_comes_once_and_its_tag_saves_the_next_time() {
 
 #[tokio::test]
 async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
-    let server = Server::start("led").await;
+    let server = MockHttpServer::start("led").await;
     assert_eq!(server.get("/old/place").await, file(Some("\"one\"")));
     for (path, asked) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
         let before = server.asked();
@@ -145,7 +145,7 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
 
 #[tokio::test]
 async fn what_is_too_large_or_broken_is_refused_with_the_reason() {
-    let server = Server::start("broken").await;
+    let server = MockHttpServer::start("broken").await;
     for (path, reason) in [
         ("/large", "it has more than 65536 bytes"),
         ("/bomb", "it has more than 65536 bytes"),
@@ -161,7 +161,7 @@ async fn what_is_too_large_or_broken_is_refused_with_the_reason() {
 
 #[tokio::test]
 async fn private_addresses_are_refused_unless_the_configuration_names_them() {
-    let server = Server::start("inside").await;
+    let server = MockHttpServer::start("inside").await;
     let allowed = server.fetcher();
     let strict = Fetcher::new(Outside { ca: Some(server.ca.clone()), ..Outside::default() }, []);
     let port = server.port;
@@ -179,7 +179,7 @@ async fn private_addresses_are_refused_unless_the_configuration_names_them() {
 
 #[tokio::test]
 async fn a_server_must_have_a_certificate_for_its_name() {
-    let (server, other) = (Server::start("proof").await, Server::start("other").await);
+    let (server, other) = (MockHttpServer::start("proof").await, MockHttpServer::start("other").await);
     let url = format!("https://localhost:{}/list", server.port);
     let refused = server.get_with(&other.fetcher(), &url, None).await.unwrap_err();
     assert!(refused.contains("invalid peer certificate"), "{refused}");
@@ -191,7 +191,7 @@ async fn a_server_must_have_a_certificate_for_its_name() {
 
 #[tokio::test]
 async fn authorities_are_read_as_windows_saves_them() {
-    let server = Server::start("windows").await;
+    let server = MockHttpServer::start("windows").await;
     let pem = format!("\u{feff}{}", std::fs::read_to_string(&server.ca).unwrap().replace('\n', "\r\n"));
     for bytes in [pem.encode_utf16().flat_map(u16::to_le_bytes).collect(), pem.into_bytes()] {
         std::fs::write(&server.ca, bytes).unwrap();

@@ -11,7 +11,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::customers::BANK;
 use super::hosts::Hosts;
-use super::servers::Servers;
+use super::servers::EngineServices;
 use super::traffic::Traffic;
 
 pub(super) struct Outage {
@@ -40,7 +40,7 @@ impl Outage {
     pub(super) fn advance(
         &mut self,
         hosts: &mut Hosts<'_>,
-        servers: &Servers<'_>,
+        servers: &EngineServices<'_>,
         traffic: &Traffic,
     ) -> anyhow::Result<Option<String>> {
         let (host, server, customer) = (BANK.host_name(), BANK.server(), BANK.display_name);

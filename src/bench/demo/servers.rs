@@ -24,13 +24,13 @@ pub(super) const STAND_IN: &str = "registrar";
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The engine services of the hosts. Dropping this stops their servers.
-pub(super) struct Servers<'a> {
+pub(super) struct EngineServices<'a> {
     topology: &'a Topology,
     program: PathBuf,
     template: &'a str,
 }
 
-impl<'a> Servers<'a> {
+impl<'a> EngineServices<'a> {
     /// Gives each host a bridge to the wire, before the hosts start.
     pub(super) fn prepare(topology: &'a Topology, template: &'a str) -> anyhow::Result<Option<Self>> {
         let Topology::Wire { namespaces, .. } = topology else {
@@ -136,7 +136,7 @@ fn accounts_script(service: &str) -> String {
     )
 }
 
-impl Drop for Servers<'_> {
+impl Drop for EngineServices<'_> {
     fn drop(&mut self) {
         (0..self.topology.hosts().len()).for_each(|host| self.stop_on(host));
     }

@@ -14,7 +14,7 @@ use traffic::attackers::{AttackError, AttackStats, AttackOptions};
 use traffic::namespaces::DemoNamespace;
 use traffic::phones::Calls;
 use traffic::phones::office::{Office, OfficeStats, OfficeOptions};
-use traffic::registrar::server::Server;
+use traffic::registrar::server::RegistrarServer;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
 
@@ -92,7 +92,7 @@ fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &S
         unknown_user: UnknownUser::AsWrongPassword,
         ..RegistrarOptions::default()
     };
-    topology.spawn(place, move || match Server::bind(&[listen], options, tap) {
+    topology.spawn(place, move || match RegistrarServer::bind(&[listen], options, tap) {
         Ok(server) => report(server.run(&stop, |_| {})),
         Err(error) => report::<(), _>(Err(error)),
     })

@@ -12,7 +12,7 @@ use crate::print::plain;
 use crate::{Failure, Host, block_on, checked, output};
 
 #[derive(Args)]
-pub struct Servers {
+pub struct ServerListArguments {
     /// The servers. They are handled one after another, even if one fails
     #[arg(id = "name", value_name = "NAME", required = true, value_parser = named)]
     names: Vec<String>,
@@ -22,7 +22,7 @@ pub struct Servers {
     wait: Wait,
 }
 
-impl Servers {
+impl ServerListArguments {
     /// With several names, the JSON is a list of their results, and the exit code is that of the
     /// first failure.
     pub(super) fn each(&self, act: impl Fn(&VpsWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {

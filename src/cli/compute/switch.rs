@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::idle::{self, IdleArguments};
-use super::multiple_servers::Servers;
+use super::multiple_servers::ServerListArguments;
 use super::tasks::Wait;
 use super::vps::VpsWaitArguments;
 use super::{List, move_warnings, resource_path, display, submit_empty, tasks, text_or_empty, whole_host};
@@ -36,7 +36,7 @@ pub enum Command {
     /// Any other server stops between calls, while the last changes are copied
     Move {
         #[command(flatten)]
-        servers: Servers,
+        servers: ServerListArguments,
         /// The host to move the server to [default with --pool: its own]
         #[arg(long, value_name = "HOST", required_unless_present = "pool")]
         to: Option<String>,

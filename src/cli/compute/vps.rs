@@ -15,7 +15,7 @@ use super::idle::{IdleArguments, WhenIdle};
 use super::limits::{self, Limits};
 use super::safety::{self, Safety};
 use super::service::{self, Checks};
-use super::multiple_servers::Servers;
+use super::multiple_servers::ServerListArguments;
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, exec, metrics, forwards, image, listing, logs,
@@ -45,7 +45,7 @@ pub enum Command {
         vps: NameArguments,
     },
     /// Start virtual servers
-    Start(Servers),
+    Start(ServerListArguments),
     /// Ask virtual servers to stop, and kill each after its grace period
     Stop {
         /// Seconds until the server is killed, up to 600 [default: the server's setting, initially
@@ -55,14 +55,14 @@ pub enum Command {
         #[command(flatten)]
         idle: WhenIdle,
         #[command(flatten)]
-        servers: Servers,
+        servers: ServerListArguments,
     },
     /// Restart virtual servers, each one when it has no calls
     Restart {
         #[command(flatten)]
         idle: IdleArguments,
         #[command(flatten)]
-        servers: Servers,
+        servers: ServerListArguments,
     },
     /// Run a command in a container, or in a VM with a guest agent. Its input, output and exit code
     /// pass through
@@ -147,9 +147,9 @@ pub enum Command {
     #[command(flatten)]
     Snapshots(snapshots::Command),
     /// Replicate servers to other hosts or sites now, with each of their replication jobs
-    Copy(Servers),
+    Copy(ServerListArguments),
     /// Back virtual servers up now, with each of their backup jobs
-    Backup(Servers),
+    Backup(ServerListArguments),
     /// Give a virtual server another name
     Rename {
         #[command(flatten)]

@@ -54,7 +54,7 @@ impl Drop for Starting<'_> {
 }
 
 /// A server with the rules of its cards.
-struct Server {
+struct FilteredServer {
     server_dir: ServerDir,
     settings: Settings,
     cards: Vec<PortRules>,
@@ -226,13 +226,13 @@ impl Filters {
         }
     }
 
-    fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> Server {
+    fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
         let access = Access::of(isolation, server_dir.vps, &settings);
         let cards = settings.cards.iter().map(|card| {
             PortRules::new(&self.table, CardId::of(&server_dir.folder, card.number), card, &settings, &access)
         });
         let cards = cards.collect();
-        Server { server_dir: server_dir.clone(), settings, cards }
+        FilteredServer { server_dir: server_dir.clone(), settings, cards }
     }
 
     fn saved(
@@ -240,14 +240,14 @@ impl Filters {
         isolation: &Isolation,
         server_dir: &ServerDir,
         settings: Settings,
-    ) -> Result<Server, Problem> {
+    ) -> Result<FilteredServer, Problem> {
         let server = self.server(isolation, server_dir, settings);
         server.save().map(|()| server)
     }
 
     /// Loads the rules for the ports that these servers have now. If those of a single server fail,
     /// it gets them without its inbound rules, so that these keep no phone from it.
-    fn load(&self, isolation: &Isolation, servers: &[Server]) -> Result<(), Problem> {
+    fn load(&self, isolation: &Isolation, servers: &[FilteredServer]) -> Result<(), Problem> {
         let mut outcome = self.provide(isolation, servers, |rules| rules);
         let has_inbound = outcome.is_ok() && self.table.has_egress;
         if let Err(problem) = &outcome {
@@ -265,7 +265,7 @@ impl Filters {
     fn provide(
         &self,
         isolation: &Isolation,
-        servers: &[Server],
+        servers: &[FilteredServer],
         choose: fn(&PortRules) -> &PortRules,
     ) -> Result<(), Problem> {
         if servers.iter().all(|server| server.cards.is_empty()) {
@@ -281,7 +281,7 @@ impl Filters {
     }
 }
 
-impl Server {
+impl FilteredServer {
     fn files(&self) -> PortFiles<'_> {
         PortFiles(&self.server_dir.folder)
     }

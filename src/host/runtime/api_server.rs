@@ -9,7 +9,7 @@ use std::sync::Arc;
 use actuators::system::machine_name;
 use anyhow::Context;
 use api::ports::{NoRandomness, Ports, Random};
-use api::{Limits, LocalToken, Server, Transport};
+use api::{Limits, LocalToken, HttpServer, Transport};
 use config::{Config, LOCAL_TOKEN, console_certificate, text_file};
 use tokio::sync::watch;
 
@@ -24,7 +24,7 @@ pub(crate) fn start(
     console: api::ConsoleFiles,
     backend: Arc<ApiBackend>,
     stop: watch::Receiver<bool>,
-) -> anyhow::Result<Server> {
+) -> anyhow::Result<HttpServer> {
     let data = DataDirectory::open(&config.data);
     let draw: Random = Arc::new(|bytes| getrandom::fill(bytes).map_err(|_| NoRandomness));
     let (local_token, text) = LocalToken::generate(&draw)?;
@@ -56,7 +56,7 @@ pub(crate) fn start(
         reads: backend,
         random: draw,
     };
-    Ok(Server::start(listener, server, ports, stop)?)
+    Ok(HttpServer::start(listener, server, ports, stop)?)
 }
 
 /// The names under which the server answers, beside those in its certificate.

@@ -50,7 +50,7 @@ impl<'a> Reloader<'a> {
         if let (ConsoleSecurity::Files { .. }, Transport::Tls { certificates_pem, key_pem }) =
             (&self.started.console.security, &transport)
         {
-            let set = host.server.certificate_setter().set(certificates_pem, key_pem);
+            let set = host.http_server.certificate_setter().set(certificates_pem, key_pem);
             set.context("use console.certificate with console.key")?;
         }
         Ok(transport)
@@ -62,7 +62,7 @@ impl<'a> Reloader<'a> {
         let text = text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
         let config = config::parse(file, &text)?;
         if let Some(transport) = transport {
-            host.server.set_names(api_server::names(&config), transport);
+            host.http_server.set_names(api_server::names(&config), transport);
         }
         if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.started.data) {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));

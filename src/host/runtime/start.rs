@@ -13,7 +13,7 @@ use actuators::firewall::Layout;
 use actuators::geo::Geo;
 use actuators::system::{StopSignals, kernel_release, random};
 use anyhow::Context;
-use api::Server;
+use api::HttpServer;
 use config::secret_files::SecretFiles;
 use config::{Config, HostConfig};
 use consensus::rt::transport::{Instance, PeerMessage, Services, Transport, TransportConfig};
@@ -111,7 +111,7 @@ use super::priority_spawner::PrioritySpawner;
 use super::workers::Workers;
 use super::{api_server, twin};
 use crate::exemptions::networks;
-use crate::runtime::sensing::policy::{Servers, connection_ports, policy_of};
+use crate::runtime::sensing::policy::{SensorServers, connection_ports, policy_of};
 use crate::shared_files::SharedFiles;
 
 /// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
@@ -126,7 +126,7 @@ pub(crate) struct Host {
     pub(crate) firewall_handle: FirewallHandle,
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) transport: Transport,
-    pub(crate) server: Server,
+    pub(crate) http_server: HttpServer,
     /// Ends the server when it turns true.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
@@ -185,12 +185,12 @@ impl Host {
         startup.start_compute(&services);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
-        let server = startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
-        startup.start_renewal(&services, &transport, &server)?;
+        let http_server = startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
+        startup.start_renewal(&services, &transport, &http_server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
         let engines = startup.start_watching(&services, &sensors);
-        startup.start_reports(firewall, services, &sensors, &server)?;
+        startup.start_reports(firewall, services, &sensors, &http_server)?;
         Ok(Self {
             handle: host,
             driver,
@@ -198,7 +198,7 @@ impl Host {
             firewall_handle,
             sensors,
             transport,
-            server,
+            http_server,
             stop,
             signals,
             exemptions,
@@ -455,14 +455,14 @@ impl Startup<'_> {
         &self,
         services: &HostServices,
         transport: &Transport,
-        server: &Server,
+        http_server: &HttpServer,
     ) -> anyhow::Result<()> {
         let renewal = CertificateTask {
             host: Arc::clone(self.host),
             enrolment: Arc::clone(&services.enrolment),
             peers: transport.sender(),
             console: config::console_certificate::has_host_key(self.config)
-                .then(|| server.certificate_setter()),
+                .then(|| http_server.certificate_setter()),
             ca_key: KeyFile(self.config.cluster.ca_key.clone()),
             trust: self.host.state.trust.subscribe(),
             next: self.host.clocks.now().monotonic + POLL_INTERVAL_URGENT,
@@ -474,7 +474,7 @@ impl Startup<'_> {
         self.start_task(renewal);
         self.start_task(ConsoleCertificateTask::new(
             Arc::clone(&services.engines),
-            server.certificate_setter(),
+            http_server.certificate_setter(),
         ));
         Ok(())
     }
@@ -495,7 +495,7 @@ impl Startup<'_> {
         let never_block = networks(&firewall.exemptions.now([]));
         let network_hints = &self.config.network_hints;
         let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, network_hints);
-        let policy = Servers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
+        let policy = SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = relay::SensorTools {
             workers: Arc::clone(self.workers),
@@ -517,7 +517,7 @@ impl Startup<'_> {
         firewall: Firewall,
         services: HostServices,
         sensors: &Arc<sensor::SensorState>,
-        server: &Server,
+        http_server: &HttpServer,
     ) -> anyhow::Result<()> {
         let Firewall { firewall_handle, status, exemptions, .. } = firewall;
         let HostServices { geo, selftest, .. } = services;
@@ -531,7 +531,7 @@ impl Startup<'_> {
             own: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
             network_hints: self.config.network_hints.clone(),
-            servers: Servers::default(),
+            servers: SensorServers::default(),
             passes: Default::default(),
             local_networks: Default::default(),
             guests: Default::default(),
@@ -547,7 +547,7 @@ impl Startup<'_> {
             space: disk_space::watch(&self.config.data).context("start the thread that watches the disk")?,
             geo,
             exemptions,
-            signed_in: server.session_sources(),
+            signed_in: http_server.session_sources(),
         });
         self.start_task(VersionReporter { host: host(), kernel: kernel_release() });
         if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
@@ -557,7 +557,7 @@ impl Startup<'_> {
         self.start_task(EarlierChoices::new(host()));
         self.start_task(DefaultTimeZone { host: host() });
         self.start_task(SupportNotes { host: host() });
-        self.start_task(SignInTask { host: host(), reporter: server.sign_in_reporter() });
+        self.start_task(SignInTask { host: host(), reporter: http_server.sign_in_reporter() });
         self.start_task(AlertTask {
             host: host(),
             secrets: SecretFiles::of(self.config),

@@ -59,7 +59,7 @@ pub enum ServerError {
 
 /// A registrar that listens.
 #[derive(Debug)]
-pub struct Server {
+pub struct RegistrarServer {
     ports: Vec<Port>,
     registrar: Mutex<Registrar>,
     tap: Option<Tap>,
@@ -73,7 +73,7 @@ struct Port {
     calls: Mutex<Switchboard>,
 }
 
-impl Server {
+impl RegistrarServer {
     /// Binds the addresses; port 0 takes a free one. With a tap every datagram is recorded.
     ///
     /// # Errors

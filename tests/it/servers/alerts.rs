@@ -36,7 +36,7 @@ type Expected<'a> = (&'a str, &'a str);
 struct AlertFixture {
     lab: Lab,
     mail: SmtpServer,
-    webhook: webhook::Server,
+    webhook: webhook::WebhookServer,
     folder: Scratch,
 }
 
@@ -53,7 +53,7 @@ impl AlertFixture {
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
         let sections = format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
         let (lab, (place, address)) = (Lab::bare_with(test, &sections)?, OPERATOR);
-        let start = move || (SmtpServer::start_at(address), webhook::Server::start_at(address));
+        let start = move || (SmtpServer::start_at(address), webhook::WebhookServer::start_at(address));
         let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
         let site = Self { lab, mail, webhook, folder };
         site.name_operator();

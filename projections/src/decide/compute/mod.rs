@@ -76,7 +76,7 @@ pub use state::copies::{RestoreTestResult, RecoveryPointFacts};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, EffectiveDefaults};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;
-pub use state::fencing::ServerFence;
+pub use state::fencing::GatewayFence;
 pub use state::job::{Job, Run, RunState, StepResult, Tally};
 pub use state::kept::{CustomerStage, KeptCustomer, KeptServer};
 pub use state::networks::Holder;

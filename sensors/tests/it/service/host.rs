@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use log_format::ids::VpsId;
 use log_format::outcomes::{Outcomes, Part};
-use sensors::service::{Arrival, Server, Summary, Tracker, TrunkState};
+use sensors::service::{Arrival, TrackedServer, Summary, Tracker, TrunkState};
 use sensors::{Policy, LocalNetworks};
 use sip::builder::{Request, Response};
 
@@ -61,7 +61,7 @@ impl Host {
 
     pub(super) fn place(&mut self, id: u8, is_new: bool) {
         let created_here = is_new.then_some(self.wire.now);
-        let server = Server {
+        let server = TrackedServer {
             id: VpsId::new([id; 16]),
             partition: "acme".to_owned(),
             addresses: SYSTEM.to_vec(),

@@ -25,7 +25,7 @@ use projections::decide::Job;
 use self::forecasts::Forecast;
 pub(super) use self::ports::CLOSABLE;
 pub(super) use self::power::DesiredPower;
-use super::world::{Server, Side, World};
+use super::world::{ServerKey, Side, World};
 use super::writes::{Write, Writes};
 use super::{Check, Exemption, Verdict};
 
@@ -40,7 +40,7 @@ pub(super) struct Judge {
     /// Changes when a volume or a snapshot comes or goes.
     storage_revision: u64,
     /// What each server's own volume last held.
-    newest: BTreeMap<Server, Write>,
+    newest: BTreeMap<ServerKey, Write>,
     /// The newest write of each server of the shared pool.
     in_ceph: BTreeMap<VpsId, Write>,
     /// What each server of the source held when its deletion took a snapshot.
@@ -50,17 +50,17 @@ pub(super) struct Judge {
     /// The running servers, each with the excuse that it has for being there twice.
     guests: BTreeMap<Guest, Option<Exemption>>,
     /// What people want of each server, and since when.
-    desired_powers: BTreeMap<Server, (DesiredPower, Duration)>,
+    desired_powers: BTreeMap<ServerKey, (DesiredPower, Duration)>,
     /// The servers whose deletion a person has confirmed.
-    deleted: BTreeSet<Server>,
+    deleted: BTreeSet<ServerKey>,
     /// The servers that may call only at home, and whether each was seen with that filter.
-    restricted: BTreeMap<Server, bool>,
+    restricted: BTreeMap<ServerKey, bool>,
     /// The ports that people have closed at the servers of the source.
-    closed: BTreeMap<Server, ports::Closed>,
+    closed: BTreeMap<ServerKey, ports::Closed>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
     /// The servers of customers whose removal a person has confirmed.
-    given_up: BTreeSet<Server>,
+    given_up: BTreeSet<ServerKey>,
     /// The site's servers that must not run because of their state at the source.
     barred: BTreeSet<VpsId>,
     /// The site's servers that became its own when a pairing ended. Their source has no say.
@@ -70,11 +70,11 @@ pub(super) struct Judge {
     /// The source's servers that the site runs, and since when.
     taken: BTreeMap<VpsId, Duration>,
     /// The trunk's account of each server, named after the first server that had it.
-    accounts: BTreeMap<Server, (Server, Duration)>,
+    accounts: BTreeMap<ServerKey, (ServerKey, Duration)>,
     /// The first server that had each server's data, before any restore, import or takeover.
-    ancestors: BTreeMap<Server, Server>,
+    ancestors: BTreeMap<ServerKey, ServerKey>,
     /// The ancestors of servers that were deleted while the site ran them.
-    deleted_at_site: BTreeSet<Server>,
+    deleted_at_site: BTreeSet<ServerKey>,
     /// The addresses that the provider has given to a second server.
     shared: BTreeSet<(Side, AllowedAddress)>,
     /// The data that a rollback or a failback has given each server, and the jobs that have tried

@@ -18,7 +18,7 @@ use super::link::CLUSTER;
 use super::messages;
 use super::rules::DesiredPower;
 use super::steps::Choice;
-use super::world::{CUSTOMERS, Server, Side, World};
+use super::world::{CUSTOMERS, ServerKey, Side, World};
 use crate::servers::engine::SHARED;
 use crate::servers::users::new_vps;
 
@@ -53,7 +53,7 @@ impl World {
         side: Side,
         (name, line): (&str, &str),
         command: ComputeCommand,
-    ) -> Option<Server> {
+    ) -> Option<ServerKey> {
         self.ask(side, line, command).ok()?;
         let server = (side, self.state(side).named(name)?.id);
         self.desired_power(server, DesiredPower::On);
@@ -118,7 +118,7 @@ impl World {
         point: &RecoveryPoint,
         name: String,
         (card, with_trunks): (Option<NicRequest>, bool),
-    ) -> Option<Server> {
+    ) -> Option<ServerKey> {
         let network = card.iter().flat_map(|card| &card.network).map(|name| format!(" --network {name}"));
         let options = String::from_iter(network)
             + &option("isolated", card.is_none())
@@ -343,7 +343,7 @@ impl World {
         self.delete_server((side, vps.id)).ok()
     }
 
-    pub(super) fn delete_server(&mut self, server: Server) -> Result<(), String> {
+    pub(super) fn delete_server(&mut self, server: ServerKey) -> Result<(), String> {
         self.ask(
             server.0,
             &format!("server remove {}", self.name(server)),

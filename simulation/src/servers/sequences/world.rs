@@ -45,7 +45,7 @@ impl Side {
 }
 
 /// A server in one of the two clusters.
-pub(super) type Server = (Side, VpsId);
+pub(super) type ServerKey = (Side, VpsId);
 
 pub(super) struct World {
     pub(super) now: Duration,
@@ -109,11 +109,11 @@ impl World {
         self.cluster(side).state()
     }
 
-    pub(super) fn vps(&self, (side, id): Server) -> Option<&Vps> {
+    pub(super) fn vps(&self, (side, id): ServerKey) -> Option<&Vps> {
         self.state(side).vps(id)
     }
 
-    pub(super) fn name(&self, server: Server) -> String {
+    pub(super) fn name(&self, server: ServerKey) -> String {
         self.vps(server)
             .map_or_else(|| format!("{:.8}", server.1.to_string()), |vps| vps.profile.name.clone())
     }
@@ -126,7 +126,7 @@ impl World {
     }
 
     /// What a server's volume on a host holds.
-    pub(super) fn volume(&self, (side, id): Server, host: HostId) -> Option<Write> {
+    pub(super) fn volume(&self, (side, id): ServerKey, host: HostId) -> Option<Write> {
         let own =
             self.vps((side, id)).filter(|vps| vps.place.host == host).map(|vps| vps.place.pool.as_str());
         let pool = own.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;

@@ -25,9 +25,9 @@ const FILL: &str = "set -e; mkdir -p /srv/deep; cd /srv; echo one >deep/a[1]; ln
 const LIST: &str = "cd srv; stat -c '%n %u:%g %a %F %Y' * deep/*; stat -c %h twin; cat twin";
 
 /// A server for repositories, in a host's network.
-struct Server(Child);
+struct RestServer(Child);
 
-impl Drop for Server {
+impl Drop for RestServer {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -129,13 +129,13 @@ fn with_container(kind: StoreKind) -> Host {
 }
 
 /// Starts `rclone serve` on port 8000, with the folder `repository`.
-fn serve(host: &Host, arguments: &[&str]) -> Server {
+fn serve(host: &Host, arguments: &[&str]) -> RestServer {
     let folder = host.scratch.0.join("repository");
     fs::create_dir_all(&folder).unwrap();
     host.run("ip link set lo up");
     let mut rclone = host.command(&std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
     rclone.arg("serve").args(arguments).args(["--config=", "--addr=127.0.0.1:8000"]).arg(folder);
-    let server = Server(rclone.stderr(Stdio::null()).spawn().unwrap());
+    let server = RestServer(rclone.stderr(Stdio::null()).spawn().unwrap());
     wait_until("rclone listens", || host.run("ss -ltn").contains("127.0.0.1:8000"));
     server
 }

@@ -170,7 +170,7 @@ impl FirewallProcess {
 }
 
 /// The process's side.
-struct Server {
+struct FirewallService {
     firewall: Firewall,
     host: Sender,
     /// As the host knows it.
@@ -192,7 +192,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
-    let (mut server, mut feeds) = (Server { mode: firewall.mode(), firewall, host }, None);
+    let (mut server, mut feeds) = (FirewallService { mode: firewall.mode(), firewall, host }, None);
     while let Ok(request) = commands.receive() {
         match request {
             FirewallRequest::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),
@@ -268,7 +268,7 @@ impl Watch {
     }
 }
 
-impl Server {
+impl FirewallService {
     fn answer<T: Serialize>(
         &mut self,
         work: impl FnOnce(&mut Firewall) -> Result<T, FirewallError>,

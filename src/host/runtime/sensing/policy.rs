@@ -48,7 +48,7 @@ pub(crate) fn policy_of(
 
 /// What the sensors know of the virtual servers of all hosts, since a server can change its host.
 #[derive(Default)]
-pub(crate) struct Servers {
+pub(crate) struct SensorServers {
     /// Of the state from which this was made.
     pub(crate) revision: u64,
     all: Vec<VirtualServer>,
@@ -57,7 +57,7 @@ pub(crate) struct Servers {
     rules: BTreeMap<IpAddr, SystemRules>,
 }
 
-impl Servers {
+impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
         let with_own_rules =
             compute.servers_with_address().filter(|(_, vps)| vps.profile.rules != OwnRules::default());

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::time::Timestamp;
-use sensors::service::{Server, Tracker};
+use sensors::service::{TrackedServer, Tracker};
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -67,7 +67,7 @@ impl ServiceState {
         // just come.
         let views = host.views();
         let own = views.compute.servers().filter(|vps| vps.place.host == host.identity.host);
-        let servers = Vec::from_iter(own.map(|vps| Server {
+        let servers = Vec::from_iter(own.map(|vps| TrackedServer {
             id: vps.id,
             partition: vps.profile.partition.clone(),
             addresses: vps.profile.addresses().map(|own| own.address).collect(),

@@ -15,7 +15,7 @@ use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
 use crate::runtime::sensing::partners::{POLL_INTERVAL, Partners};
-use crate::runtime::sensing::policy::{Servers, policy_of};
+use crate::runtime::sensing::policy::{SensorServers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
@@ -37,7 +37,7 @@ pub(crate) struct SensorPolicy {
     /// Networks and systems that this host protects, as its configuration says.
     pub(crate) protected: Vec<IpNet>,
     pub(crate) network_hints: NetworkHints,
-    pub(crate) servers: Servers,
+    pub(crate) servers: SensorServers,
     /// What partitions let through, with the state's revision and the period from which that is.
     pub(crate) passes: (sensors::partitions::PartitionPasses, (u64, u64)),
     /// Where this machine is, and when that is read again.
@@ -81,7 +81,7 @@ impl BackgroundTask for SensorPolicy {
             if self.servers.revision != views.compute.revision() {
                 let hosts: Vec<IpAddr> =
                     views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
-                self.servers = Servers::of(&views.compute, &hosts);
+                self.servers = SensorServers::of(&views.compute, &hosts);
             }
             let now = self.host.clocks.now();
             let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_INTERVAL.as_secs());

@@ -12,7 +12,7 @@ use crate::decide::Refused;
 use crate::decide::access::reach::allow;
 use crate::decide::compute::command::FencingReport;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::fencing::ServerFence;
+use crate::decide::compute::state::fencing::GatewayFence;
 use crate::decide::compute::state::{Compute, Vps};
 
 /// The most networks whose fence one log entry sets; an entry holds 1,024 events.
@@ -78,7 +78,7 @@ impl Compute {
     }
 
     /// How a server is fenced by its gateway; `None`: it has the majority's lease, or none.
-    pub fn fence_of(&self, vps: VpsId) -> Option<&ServerFence> {
+    pub fn fence_of(&self, vps: VpsId) -> Option<&GatewayFence> {
         self.fencing.servers.get(&vps)
     }
 

@@ -15,7 +15,8 @@ use super::Compute;
 
 /// How a server is fenced by its gateway.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerFence {
+#[serde(rename = "ServerFence")]
+pub struct GatewayFence {
     /// The stage, which is never `Off`.
     pub stage: FenceStage,
     /// Since when it has that stage on its present host.
@@ -42,7 +43,7 @@ pub(in crate::decide::compute) struct Fencing {
     pub(in crate::decide::compute) key: Option<Sealed>,
     /// By the network's name in lower case.
     pub(in crate::decide::compute) networks: BTreeMap<String, ProbedNetwork>,
-    pub(in crate::decide::compute) servers: BTreeMap<VpsId, ServerFence>,
+    pub(in crate::decide::compute) servers: BTreeMap<VpsId, GatewayFence>,
     /// Whether a server answers each host that asks for it, and since when.
     pub(in crate::decide::compute) answers: BTreeMap<VpsId, BTreeMap<HostId, (bool, Timestamp)>>,
     /// When a host last got a lost uplink back.
@@ -123,7 +124,7 @@ impl Compute {
                 (FenceStage::Arming, Some((network, address))) => {
                     self.fencing
                         .servers
-                        .insert(*id, ServerFence { stage: *stage, since: at, network, address });
+                        .insert(*id, GatewayFence { stage: *stage, since: at, network, address });
                 }
                 (FenceStage::Arming | FenceStage::Armed | FenceStage::Disarming, _) => {
                     self.fencing.servers.entry(*id).and_modify(|own| (own.stage, own.since) = (*stage, at));

@@ -7,7 +7,7 @@ use projections::decide::Job;
 
 use crate::servers::engine::{SHARED, Store};
 use crate::servers::sequences::messages::{Question, is_announced};
-use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Exemption};
 
@@ -47,14 +47,14 @@ impl World {
     }
 
     /// What the volumes of some of the living servers hold.
-    fn in_use(&self, counts: impl Fn(Server) -> bool) -> Vec<Write> {
+    fn in_use(&self, counts: impl Fn(ServerKey) -> bool) -> Vec<Write> {
         let of = |side| self.state(side).servers().map(move |vps| ((side, vps.id), vps.place.host));
         let counted = Side::BOTH.into_iter().flat_map(of).filter(|(server, _)| counts(*server));
         counted.filter_map(|(server, host)| self.volume(server, host)).collect()
     }
 
     /// Whether a server is being deleted, or is one that the site gives up with its failback.
-    fn is_going(&self, (side, id): Server) -> bool {
+    fn is_going(&self, (side, id): ServerKey) -> bool {
         let state = self.state(side);
         self.is_deleted((side, id))
             || state.source_server(id).is_some_and(|own| own.returning.is_some())
@@ -63,7 +63,7 @@ impl World {
 
     /// A person has confirmed a question that named this data. What another server than `owner` runs
     /// with must stay all the same.
-    pub(in crate::servers::sequences) fn give_up(&mut self, named: &[Write], owner: Option<Server>) -> bool {
+    pub(in crate::servers::sequences) fn give_up(&mut self, named: &[Write], owner: Option<ServerKey>) -> bool {
         let kept = self.in_use(|server| Some(server) != owner && !self.is_going(server));
         self.judge.writes.release(named, &kept)
     }
@@ -99,7 +99,7 @@ impl World {
 
     /// The question before a deletion names the server's snapshots. That before the removal of a
     /// customer names all his data.
-    pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: Server, is_all: bool) {
+    pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: ServerKey, is_all: bool) {
         let (side, id) = server;
         let is_named = |point: &&RecoveryPoint| {
             matches!(point.purpose, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
@@ -116,7 +116,7 @@ impl World {
     }
 
     /// A person who rolls a server back has given up what it held.
-    pub(super) fn follow_data(&mut self, server: Server, job: &Job) {
+    pub(super) fn follow_data(&mut self, server: ServerKey, job: &Job) {
         if matches!(job.work, JobKind::Rollback { .. }) && !job.is_failback() {
             let before = self.state(server.0).point(server.1, job.point(), &job.at).cloned();
             before.inspect(|point| self.give_up_left_behind(server.0, point));

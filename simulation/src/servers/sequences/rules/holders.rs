@@ -9,7 +9,7 @@ use log_format::ids::VpsId;
 use super::Guest;
 use crate::servers::sequences::link::{SITE, other_id};
 use crate::servers::sequences::messages::{has_trunks, registers};
-use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// A server on the network, with its settings and the MAC address of its first card.
@@ -28,11 +28,11 @@ fn own_addresses(spec: &VpsSpec) -> Vec<IpAddr> {
 
 impl World {
     /// A server's data names an account that no other server has.
-    pub(in crate::servers::sequences) fn give_own_trunk(&mut self, server: Server) {
+    pub(in crate::servers::sequences) fn give_own_trunk(&mut self, server: ServerKey) {
         self.judge.accounts.insert(server, (server, self.now));
     }
 
-    pub(in crate::servers::sequences) fn note_restriction(&mut self, server: Server, is_restricted: bool) {
+    pub(in crate::servers::sequences) fn note_restriction(&mut self, server: ServerKey, is_restricted: bool) {
         self.judge.restricted.remove(&server);
         self.judge.restricted.extend(is_restricted.then_some((server, false)));
     }
@@ -54,15 +54,15 @@ impl World {
         }
     }
 
-    fn ancestor(&self, server: Server) -> Server {
+    fn ancestor(&self, server: ServerKey) -> ServerKey {
         self.judge.ancestors.get(&server).copied().unwrap_or(server)
     }
 
-    pub(super) fn note_deletion_at_site(&mut self, server: Server) {
+    pub(super) fn note_deletion_at_site(&mut self, server: ServerKey) {
         self.judge.deleted_at_site.insert(self.ancestor(server));
     }
 
-    pub(in crate::servers::sequences) fn note_clone(&mut self, new: Server, of: Server, with_trunks: bool) {
+    pub(in crate::servers::sequences) fn note_clone(&mut self, new: ServerKey, of: ServerKey, with_trunks: bool) {
         let has_card = self.vps(new).is_some_and(|vps| !vps.profile.nics.is_empty());
         match self
             .judge
@@ -79,8 +79,8 @@ impl World {
     /// Notes a restore or an import, and checks that it keeps the trunks that nobody else has.
     pub(in crate::servers::sequences) fn note_copy(
         &mut self,
-        new: Server,
-        of: Server,
+        new: ServerKey,
+        of: ServerKey,
         then: &VpsSpec,
         with_trunks: bool,
     ) {
@@ -126,7 +126,7 @@ impl World {
     /// The provider has allowed a server an address, which another one may have.
     pub(in crate::servers::sequences) fn note_sharing(
         &mut self,
-        (side, id): Server,
+        (side, id): ServerKey,
         address: AllowedAddress,
     ) {
         let has_it = |spec: &VpsSpec| {

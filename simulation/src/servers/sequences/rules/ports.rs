@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{InboundPorts, PortRange, Protocol, VpsOption, VpsSpec};
 
-use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// The ports of TCP that people close.
@@ -23,16 +23,16 @@ fn closed_by(rules: &InboundPorts) -> BTreeSet<u16> {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn note_closed_port(&mut self, server: Server, port: u16) {
+    pub(in crate::servers::sequences) fn note_closed_port(&mut self, server: ServerKey, port: u16) {
         self.judge.closed.entry(server).or_default().wanted.insert(port);
     }
 
     /// A copy has closed what its settings had closed, and what its `original` has closed by now.
     pub(in crate::servers::sequences) fn note_ports_of_copy(
         &mut self,
-        new: Server,
+        new: ServerKey,
         then: &VpsSpec,
-        original: Option<Server>,
+        original: Option<ServerKey>,
     ) {
         let mut wanted = closed_by(then.ports());
         if let Some(original) = original

@@ -9,7 +9,7 @@ use projections::decide::{Job, Vps};
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::link::other_id;
-use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// How long a start that was ordered before a stop may be on its way.
@@ -29,11 +29,11 @@ pub(in crate::servers::sequences) enum DesiredPower {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn desired_power_of(&self, server: Server) -> DesiredPower {
+    pub(in crate::servers::sequences) fn desired_power_of(&self, server: ServerKey) -> DesiredPower {
         self.judge.desired_powers.get(&server).map_or(DesiredPower::Unknown, |(desired_power, _)| *desired_power)
     }
 
-    pub(in crate::servers::sequences) fn desired_power(&mut self, server: Server, desired_power: DesiredPower) {
+    pub(in crate::servers::sequences) fn desired_power(&mut self, server: ServerKey, desired_power: DesiredPower) {
         let (side, id) = server;
         let at_source = (Side::Source, other_id(id));
         // A person at the site may overrule the source, and cannot stop a failback.
@@ -49,25 +49,25 @@ impl World {
         self.note_change(server);
     }
 
-    pub(in crate::servers::sequences) fn note_change(&mut self, (side, id): Server) {
+    pub(in crate::servers::sequences) fn note_change(&mut self, (side, id): ServerKey) {
         self.judge.changed_at.extend((side == Side::Source).then_some((id, self.now)));
     }
 
-    pub(in crate::servers::sequences) fn is_deleted(&self, server: Server) -> bool {
+    pub(in crate::servers::sequences) fn is_deleted(&self, server: ServerKey) -> bool {
         self.judge.deleted.contains(&server)
     }
 
-    pub(in crate::servers::sequences) fn is_suspended(&self, server: Server) -> bool {
+    pub(in crate::servers::sequences) fn is_suspended(&self, server: ServerKey) -> bool {
         let vps = self.vps(server).filter(|_| server.0 == Side::Source);
         vps.is_some_and(|vps| self.judge.suspended.contains(&vps.profile.partition))
     }
 
     /// Whether a server is one of a customer that a person has removed.
-    pub(super) fn was_given_up(&self, server: Server) -> bool {
+    pub(super) fn was_given_up(&self, server: ServerKey) -> bool {
         self.judge.given_up.contains(&server)
     }
 
-    pub(in crate::servers::sequences) fn note_deletion(&mut self, server: Server) {
+    pub(in crate::servers::sequences) fn note_deletion(&mut self, server: ServerKey) {
         self.judge.deleted.insert(server);
         self.desired_power(server, DesiredPower::Off);
         self.give_up_with_server(server, false);
@@ -92,7 +92,7 @@ impl World {
     }
 
     /// The cluster deletes the servers of a customer who is being removed.
-    pub(super) fn deletion_has_started(&mut self, server: Server) {
+    pub(super) fn deletion_has_started(&mut self, server: ServerKey) {
         if self.was_given_up(server) {
             self.note_deletion(server);
         }
@@ -361,7 +361,7 @@ impl World {
         }
     }
 
-    fn desire_current_power(&mut self, server: Server, is_on: bool) {
+    fn desire_current_power(&mut self, server: ServerKey, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
         // Only its source can end the stop that it has caused, once they are paired again.
         let is_held = self.site.state().reported_state_of(server.1).is_some_and(|told| told.is_stopped_here);
@@ -373,7 +373,7 @@ impl World {
         }
     }
 
-    pub(super) fn is_busy(&self, (side, id): Server) -> bool {
+    pub(super) fn is_busy(&self, (side, id): ServerKey) -> bool {
         let is_returning = side == Side::Site
             && self.site.state().source_server(id).is_some_and(|own| own.returning.is_some());
         is_returning || self.state(side).open_jobs().any(|job| job.vps() == Some(id))

@@ -11,7 +11,7 @@ use projections::decide::{SYSTEM, Vps};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::messages::has_trunks;
-use crate::servers::sequences::world::{Server, Side, World};
+use crate::servers::sequences::world::{ServerKey, Side, World};
 
 /// What people have given a server of the source, or the one that it was restored from.
 #[derive(Clone, Default)]
@@ -58,7 +58,7 @@ impl World {
             .for_each(|own| own.forwards.retain(|it| !before.contains(it) || now.contains(it)));
     }
 
-    pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): Server, name: String) {
+    pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
         if let Some(vps) = self.source.state().vps(id).filter(|_| side == Side::Source) {
             let holder = Some((id, vps.profile.partition.clone()));
             self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
@@ -69,8 +69,8 @@ impl World {
     /// A copy needs what its original has. One from a file knows only what the file has.
     pub(in crate::servers::sequences) fn note_inherited_grants(
         &mut self,
-        new: Server,
-        of: Server,
+        new: ServerKey,
+        of: ServerKey,
         file: Option<&VpsSpec>,
     ) {
         let is_judged = (new.0, of.0) == (Side::Source, Side::Source);

@@ -25,7 +25,7 @@ use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
-use crate::auth::{Cookie, ServerNames};
+use crate::auth::{Cookie, AllowedHosts};
 use crate::connections::{SourcePrefix, OwnerSlots};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
@@ -55,11 +55,11 @@ pub enum StartError {
 }
 
 /// A running server.
-pub struct Server {
+pub struct HttpServer {
     address: SocketAddr,
     app: Arc<App>,
     acceptor: Arc<watch::Sender<Option<TlsAcceptor>>>,
-    task: JoinHandle<()>,
+    accept_task: JoinHandle<()>,
 }
 
 /// Replaces the server's certificate, from the next connection on.
@@ -103,7 +103,7 @@ impl SessionSources {
     }
 }
 
-impl Server {
+impl HttpServer {
     /// Starts to serve on a bound socket, within a Tokio runtime. When `stop` turns true, it
     /// accepts no more connections, and open requests get [`Limits::drain_time`] to end.
     pub fn start(
@@ -129,8 +129,8 @@ impl Server {
             stop,
         };
         let service = TowerToHyperService::new(warp::service(routes::filter(Arc::clone(&app))));
-        let task = tokio::spawn(accept_loop.serve(listener, service, Arc::clone(&app)));
-        Ok(Self { address, app, acceptor, task })
+        let accept_task = tokio::spawn(accept_loop.serve(listener, service, Arc::clone(&app)));
+        Ok(Self { address, app, acceptor, accept_task })
     }
 
     /// The address on which it listens.
@@ -148,7 +148,7 @@ impl Server {
 
     /// Answers under these names from now on, and under those in the transport's certificate.
     pub fn set_names(&self, names: Vec<String>, transport: &Transport) {
-        *self.app.names.write().unwrap_or_else(PoisonError::into_inner) = ServerNames::new(names, transport);
+        *self.app.names.write().unwrap_or_else(PoisonError::into_inner) = AllowedHosts::new(names, transport);
     }
 
     /// The handle for exempting users who are signed in from blocks.
@@ -169,13 +169,13 @@ impl Server {
 
     /// Waits until the server has ended.
     pub async fn finished(self) {
-        if let Err(error) = self.task.await {
+        if let Err(error) = self.accept_task.await {
             tracing::error!(error = &error as &dyn std::error::Error, "the accept loop panicked");
         }
     }
 }
 
-impl std::fmt::Debug for Server {
+impl std::fmt::Debug for HttpServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Server").field("address", &self.address).finish_non_exhaustive()
     }
