@@ -36,7 +36,7 @@ pub(crate) enum RateLimitKey {
     /// The acts of all users of a customer's partition.
     Partition(LimitedAction, String),
     /// The acts of all customers.
-    Customers(LimitedAction),
+    AllCustomers(LimitedAction),
 }
 
 impl RateLimitKey {
@@ -47,13 +47,13 @@ impl RateLimitKey {
             Self::ConnectionWarnings => (1, 60_000),
             Self::User(LimitedAction::Refusal, _) => (20, 1_000),
             Self::Partition(LimitedAction::Refusal, _) => (100, 500),
-            Self::Customers(LimitedAction::Refusal) => (500, 100),
+            Self::AllCustomers(LimitedAction::Refusal) => (500, 100),
             Self::User(LimitedAction::Record, _) => (1_000, 1_000),
             Self::Partition(LimitedAction::Record, _) => (5_000, 250),
-            Self::Customers(LimitedAction::Record) => (20_000, 20),
+            Self::AllCustomers(LimitedAction::Record) => (20_000, 20),
             Self::User(LimitedAction::BackOffReset, _) => (60, 1_000),
             Self::Partition(LimitedAction::BackOffReset, _) => (300, 1_000),
-            Self::Customers(LimitedAction::BackOffReset) => (1_000, 500),
+            Self::AllCustomers(LimitedAction::BackOffReset) => (1_000, 500),
         };
         (at_once, Duration::from_millis(millis))
     }
@@ -80,7 +80,7 @@ impl RateLimiter {
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
-        let (own, all) = (RateLimitKey::User(action, user), RateLimitKey::Customers(action));
+        let (own, all) = (RateLimitKey::User(action, user), RateLimitKey::AllCustomers(action));
         if self.whole_after(&own, 1, now).is_none() {
             return false;
         }

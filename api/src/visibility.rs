@@ -11,7 +11,7 @@ use log_format::ids::{JobId, LogIndex, VpsId};
 use log_format::time::Timestamp;
 use projections::decide::{Job, Message, Rights, SYSTEM, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
-use projections::subjects::customers;
+use projections::subjects::named_customers;
 
 /// The kinds of events that a customer sees of his own. A new kind is hidden until it is here.
 const FOR_CUSTOMERS: [Kind; 28] = [
@@ -115,7 +115,7 @@ impl Viewer<'_> {
             true
         } else if subject.kind == EntrySubjectKind::Server {
             let present = VpsId::parse(&subject.id).and_then(|id| self.views.compute.vps(id));
-            let named = || customers(event).next().is_some() && customers(event).all(is_own);
+            let named = || named_customers(event).next().is_some() && named_customers(event).all(is_own);
             present.map_or_else(named, |vps| is_own(&vps.profile.partition))
         } else {
             subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
@@ -146,7 +146,7 @@ impl Viewer<'_> {
                 |option: &VpsOption| matches!(option, VpsOption::ApartFrom(_) | VpsOption::TogetherWith(_));
             specs.into_iter().for_each(|spec| spec.options.retain(|option| !names_others(option)));
         }
-        let mut named = customers(event).peekable();
+        let mut named = named_customers(event).peekable();
         FOR_CUSTOMERS.contains(&event.kind())
             && self.rights.has(Privilege::VpsRead)
             && named.peek().is_some()

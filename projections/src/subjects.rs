@@ -98,7 +98,7 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
 }
 
 /// The customers among the subjects of an event.
-pub fn customers(event: &Event) -> impl Iterator<Item = &str> {
+pub fn named_customers(event: &Event) -> impl Iterator<Item = &str> {
     let name = |subject| if let EventSubject::Customer(name) = subject { Some(name) } else { None };
     subjects(event).into_iter().filter_map(name)
 }
@@ -131,7 +131,7 @@ impl<'a> Subjects<'a> {
         self.and([EventSubject::Customer(name)])
     }
 
-    fn customers(&mut self, names: impl IntoIterator<Item = &'a String>) -> &mut Self {
+    fn named_customers(&mut self, names: impl IntoIterator<Item = &'a String>) -> &mut Self {
         self.and(names.into_iter().map(|name| EventSubject::Customer(name)))
     }
 
@@ -152,11 +152,11 @@ impl<'a> Subjects<'a> {
     }
 
     fn person(&mut self, user: &'a Person) -> &mut Self {
-        self.and([EventSubject::User(user.id, &user.email)]).customers(&user.partitions)
+        self.and([EventSubject::User(user.id, &user.email)]).named_customers(&user.partitions)
     }
 
     fn profile(&mut self, id: UserId, profile: &'a Profile) -> &mut Self {
-        self.and([EventSubject::User(id, &profile.email)]).customers(&profile.partitions)
+        self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.partitions)
     }
 
     /// What a user does need not concern all customers that he reaches.
@@ -280,8 +280,8 @@ impl<'a> Subjects<'a> {
             E::TestCallMade(event) => self.server(&event.subject).and(event.job.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),
             E::TollsAllowed(event) => self.server(&event.subject),
-            E::HomeCountrySet(event) => self.customers(&event.partition),
-            E::PartitionTollsSet(event) => self.customers([&event.partition]),
+            E::HomeCountrySet(event) => self.named_customers(&event.partition),
+            E::PartitionTollsSet(event) => self.named_customers([&event.partition]),
             E::CertificateInstalled(event) => self.server(&event.subject),
             E::CertificateNoted(event) => self.server(&event.subject),
             E::KeysExposed(event) => self.server(&event.subject),
@@ -338,13 +338,13 @@ impl<'a> Subjects<'a> {
             E::CallsRead(event) => self.customer(&event.partition),
             E::PartitionPurged(event) => self.customer(&event.former),
             E::LimitsImposed(event) => self.ids(&event.vps).customer(&event.partition),
-            E::CallRecordsSet(event) => self.customers(&event.partition),
-            E::NetworkOffered(event) => self.customers(&event.partition),
+            E::CallRecordsSet(event) => self.named_customers(&event.partition),
+            E::NetworkOffered(event) => self.named_customers(&event.partition),
             E::NetworkDefined(event) => self.customer(&event.network.partition),
             E::PartitionListed(event) => self.address(event.network).customer(&event.partition),
             E::PartitionDelisted(event) => self.address(event.network).customer(&event.partition),
             E::PartitionUnblocked(event) => self.address(event.source).customer(&event.partition),
-            E::UnblockEnded(event) => self.address(event.source).customers(&event.partition),
+            E::UnblockEnded(event) => self.address(event.source).named_customers(&event.partition),
             E::HostCapabilitiesReported(event) => self.host(event.host),
             E::BridgeObserved(event) => self.host(event.host),
             E::CapacityMeasured(event) => self.host(event.host),

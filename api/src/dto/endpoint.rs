@@ -11,7 +11,7 @@ use super::block::{actor_name, address_text};
 use super::shown;
 
 pub(crate) fn endpoint((network, endpoint): (IpNet, &decide::Endpoint)) -> Endpoint {
-    let decide::Endpoint { name, customer, by, since, log_index, .. } = endpoint;
+    let decide::Endpoint { name, customer_label: customer, by, since, log_index, .. } = endpoint;
     Endpoint {
         network: address_text(network),
         name: shown(name),
@@ -35,7 +35,7 @@ impl EndpointLabel {
         let text = |text| Some(shown(text)).filter(|text| !text.is_empty());
         endpoint.map_or_else(Self::default, |endpoint| Self {
             name: text(&endpoint.name),
-            customer: text(&endpoint.customer),
+            customer: text(&endpoint.customer_label),
         })
     }
 }

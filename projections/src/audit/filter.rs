@@ -16,7 +16,7 @@ use super::who::{Author, Who, WhoKind};
 use crate::action::{events, main_event, network};
 use crate::address::canonical_network;
 use crate::decide::{Accounts, Rights, SYSTEM, composed, plain_email};
-use crate::subjects::{WantedSubject, customers};
+use crate::subjects::{WantedSubject, named_customers};
 
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]
@@ -111,7 +111,7 @@ impl Filter {
                 return events(envelope).any(|event| of.is_in(event));
             };
             // They may be handed to him, and he does not learn that the provider keeps a note.
-            let mut named = customers(main).peekable();
+            let mut named = named_customers(main).peekable();
             partitions(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::PartitionDescribed
                     && named.peek().is_some()

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-pub(super) struct Customer {
+pub(super) struct DemoCustomer {
     pub(super) name: &'static str,
     pub(super) display_name: &'static str,
     /// The position of its server's first host, from 0.
@@ -17,7 +17,7 @@ pub(super) struct Customer {
 }
 
 /// Its server has the chosen template and is attacked. Its host dies, so it is not the console's.
-pub(super) const BANK: Customer = Customer {
+pub(super) const BANK: DemoCustomer = DemoCustomer {
     name: "city-bank",
     display_name: "City Bank",
     host: 2,
@@ -27,7 +27,7 @@ pub(super) const BANK: Customer = Customer {
     loss_percent: 0,
 };
 /// Its calls sound bad.
-pub(super) const HOTEL: Customer = Customer {
+pub(super) const HOTEL: DemoCustomer = DemoCustomer {
     name: "park-hotel",
     display_name: "Park Hotel",
     host: 0,
@@ -36,7 +36,7 @@ pub(super) const HOTEL: Customer = Customer {
     phones: 8,
     loss_percent: 12,
 };
-const TAXI: Customer = Customer {
+const TAXI: DemoCustomer = DemoCustomer {
     name: "star-taxi",
     display_name: "Star Taxi",
     host: 1,
@@ -45,9 +45,9 @@ const TAXI: Customer = Customer {
     phones: 4,
     loss_percent: 0,
 };
-pub(super) const CUSTOMERS: [Customer; 3] = [BANK, HOTEL, TAXI];
+pub(super) const CUSTOMERS: [DemoCustomer; 3] = [BANK, HOTEL, TAXI];
 
-impl Customer {
+impl DemoCustomer {
     pub(super) fn server(&self) -> String {
         format!("{}-pbx", self.name)
     }

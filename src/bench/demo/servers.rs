@@ -13,7 +13,7 @@ use traffic::namespaces::DemoNamespace;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
-use super::customers::{BANK, CUSTOMERS, Customer, HOTEL};
+use super::customers::{BANK, CUSTOMERS, DemoCustomer, HOTEL};
 use super::hosts::Hosts;
 use super::topology::Topology;
 use super::traffic::{FIRST_ACCOUNT, Traffic};
@@ -92,8 +92,8 @@ impl<'a> EngineServices<'a> {
     }
 }
 
-fn add(hosts: &Hosts<'_>, customer: &Customer, template: &str) -> anyhow::Result<()> {
-    let Customer { name, display_name, phones, .. } = customer;
+fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Result<()> {
+    let DemoCustomer { name, display_name, phones, .. } = customer;
     let (server, host, address) = (customer.server(), customer.host_name(), customer.sip().ip());
     let memory = if template == STAND_IN { "128M" } else { "512M" };
     run(hosts, 0, &format!("customer add {name}"), &["--display-name", display_name])?;
@@ -145,7 +145,7 @@ impl Drop for EngineServices<'_> {
 /// A line for each customer: the server as the cluster sees it, and the phones as they see it.
 pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
     let servers: Vec<Vps> = hosts.list(&["server", "list"]);
-    let line = |customer: &Customer| {
+    let line = |customer: &DemoCustomer| {
         let Vps { name, state, host, .. } = servers.iter().find(|vps| vps.name == customer.server())?;
         let phones = traffic.stats(customer).registered;
         let count = if phones == customer.phones { "all" } else { "not all" };

@@ -18,7 +18,7 @@ use traffic::registrar::server::RegistrarServer;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
 
-use super::customers::{BANK, Customer};
+use super::customers::{BANK, DemoCustomer};
 use super::topology::{Topology, report};
 
 /// Hosts with a registrar.
@@ -45,7 +45,7 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// Starts everything. Without customers, one office registers beside the first host.
-    pub(super) fn start(topology: &Topology, customers: &[Customer], stop: &Stop) -> anyhow::Result<Self> {
+    pub(super) fn start(topology: &Topology, customers: &[DemoCustomer], stop: &Stop) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
         for (host, place) in (1..=HOSTS).zip(DemoNamespace::HOSTS) {
             threads.push(start_registrar(topology, host, place, stop)?);
@@ -60,7 +60,7 @@ impl Traffic {
             threads.push(start_office(topology, (&BANK, None), Arc::default(), stop)?);
         }
         topology.add_sources(DemoNamespace::Attacker, &ATTACKERS)?;
-        let server = customers.first().map(Customer::sip);
+        let server = customers.first().map(DemoCustomer::sip);
         for (order, number) in (1..).zip(ATTACKERS) {
             threads.push(start_attacker(topology, server, (order, number), stop)?);
         }
@@ -68,7 +68,7 @@ impl Traffic {
     }
 
     /// What a customer's phones have done so far.
-    pub(super) fn stats(&self, customer: &Customer) -> OfficeStats {
+    pub(super) fn stats(&self, customer: &DemoCustomer) -> OfficeStats {
         self.offices
             .get(customer.name)
             .and_then(|office| office.get())
@@ -100,7 +100,7 @@ fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &S
 
 fn start_office(
     topology: &Topology,
-    (customer, calls): (&Customer, Option<Calls>),
+    (customer, calls): (&DemoCustomer, Option<Calls>),
     office: Arc<OnceLock<Office>>,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {

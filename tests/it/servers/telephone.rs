@@ -27,7 +27,7 @@ use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 pub(super) use self::call::Call;
-use self::customer::{Customer, ExpectedRows};
+use self::customer::{CustomerWorkload, ExpectedRows};
 use super::Lab;
 use super::lab::EMULATION_STARVES_HOSTS;
 use crate::real_systems;
@@ -111,7 +111,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            let mut customer = Customer::arrive();
+            let mut customer = CustomerWorkload::arrive();
             replicate(&lab, &mut customer);
             let backup = back_up(&lab, &mut customer);
             relocate(&lab, &mut customer, "server move pbx --to host3 --now", "full");
@@ -159,7 +159,7 @@ fn copy(lab: &Lab, line: &str) -> Value {
     copies.remove(0)
 }
 
-fn replicate(lab: &Lab, customer: &mut Customer) {
+fn replicate(lab: &Lab, customer: &mut CustomerWorkload) {
     // Paused, so that no slot falls into the test.
     lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
     lab.run("replication pause offsite");
@@ -170,7 +170,7 @@ fn replicate(lab: &Lab, customer: &mut Customer) {
 }
 
 /// The dataset is beside the replicas, so that the third host stays without a copy.
-fn back_up(lab: &Lab, customer: &mut Customer) -> ExpectedRows {
+fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
     lab.run("backup dataset add vault --host host2 --keep-last 1");
     lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
     lab.run("backup job pause nightly");
@@ -187,7 +187,7 @@ fn back_up(lab: &Lab, customer: &mut Customer) -> ExpectedRows {
 }
 
 /// Brings the server to the third host.
-fn relocate(lab: &Lab, customer: &mut Customer, line: &str, sync: &str) {
+fn relocate(lab: &Lab, customer: &mut CustomerWorkload, line: &str, sync: &str) {
     customer.loses_no_row_in(|| {
         let task = copy(lab, line);
         assert!(task["sync"] == sync && task["stop"]["graceful"] == true, "`palisade {line}`: {task}");
@@ -195,7 +195,7 @@ fn relocate(lab: &Lab, customer: &mut Customer, line: &str, sync: &str) {
     assert_eq!(lab.vps("pbx")["host"]["name"], "host3");
 }
 
-fn take_over(lab: &Lab, customer: &mut Customer) {
+fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
     let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
     let newest = lab.rows("server points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
     act(lab, &format!("server takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));

@@ -87,6 +87,6 @@ pub use state::routine::Routine;
 pub use state::servers::AddedImage;
 pub use state::sites::{ServerAtSite, SiteState, SourceServer, ReportedState};
 pub use state::customer_limits::Limits;
-pub use state::usage::{Customer, Month, UsageBook};
+pub use state::usage::{CustomerUsage, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Vps, VpsState};
 pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

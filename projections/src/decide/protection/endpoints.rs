@@ -32,7 +32,8 @@ pub struct Endpoint {
     /// Its name.
     pub name: Text,
     /// Its customer; may be empty.
-    pub customer: Text,
+    #[serde(rename = "customer")]
+    pub customer_label: Text,
     /// Who named it last.
     pub by: Actor,
     /// When it was first named.
@@ -90,13 +91,13 @@ impl Endpoints {
     /// Folds one event.
     pub(crate) fn evolve(&mut self, event: &SettingsEvent, (log_index, at): (LogIndex, Timestamp)) {
         match event {
-            SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by }) => {
-                let (name, customer, by) = (name.clone(), customer.clone(), by.clone());
+            SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
+                let (name, customer_label, by) = (name.clone(), customer_label.clone(), by.clone());
                 let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
-                let partition = crate::decide::plain_name(&customer.visible());
+                let partition = crate::decide::plain_name(&customer_label.visible());
                 let same = self.0.get(network, ANY_TIME).filter(|held| held.partition == partition);
                 let partition_since = same.map_or(at, |held| held.partition_since);
-                let endpoint = Endpoint { name, customer, by, since, log_index, partition, partition_since };
+                let endpoint = Endpoint { name, customer_label, by, since, log_index, partition, partition_since };
                 Arc::make_mut(&mut self.0).insert(*network, endpoint);
             }
             SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by: _ }) => {
@@ -122,7 +123,7 @@ pub(in crate::decide) fn name(endpoints: &Endpoints, wished: EndpointNamed) -> R
     check_length("name", &wished.name)?;
     check_length("customer", &wished.customer)?;
     match endpoints.0.get(&network, ANY_TIME) {
-        Some(held) if held.name == wished.name && held.customer == wished.customer => Ok(Vec::new()),
+        Some(held) if held.name == wished.name && held.customer_label == wished.customer => Ok(Vec::new()),
         None if MAX_ENDPOINTS <= endpoints.0.len() => {
             Err(Rejection::ListFull { list: "endpoints", limit: MAX_ENDPOINTS })
         }
@@ -163,10 +164,10 @@ impl<'de> Deserialize<'de> for Endpoints {
 
 impl Canonical for Endpoint {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { name, customer, by, since, log_index, partition: _, partition_since } = self;
+        let Self { name, customer_label, by, since, log_index, partition: _, partition_since } = self;
         partition_since.put(out);
         name.put(out);
-        customer.put(out);
+        customer_label.put(out);
         by.put(out);
         since.put(out);
         log_index.put(out);
@@ -183,9 +184,9 @@ impl Canonical for Endpoints {
 mod tests {
     use super::*;
 
-    fn named(network: &str, name: &str, customer: &str) -> EndpointNamed {
-        let (name, customer) = (Text::new(name.as_bytes()), Text::new(customer.as_bytes()));
-        EndpointNamed { network: network.parse().unwrap(), name, customer, by: Actor::System }
+    fn named(network: &str, name: &str, customer_label: &str) -> EndpointNamed {
+        let (name, customer_label) = (Text::new(name.as_bytes()), Text::new(customer_label.as_bytes()));
+        EndpointNamed { network: network.parse().unwrap(), name, customer: customer_label, by: Actor::System }
     }
 
     /// Decides and folds, as the leader does; returns the number of events.
@@ -273,13 +274,13 @@ mod tests {
         let mut list = NetworkList::new();
         for host in 0..MAX_ENDPOINTS as u32 {
             let text = Text::new(b"a");
-            let (name, customer) = (text.clone(), text);
+            let (name, customer_label) = (text.clone(), text);
             let (by, since, log_index) = (Actor::System, Timestamp::ZERO, LogIndex::new(1));
             let address = IpAddr::V4((0x0a00_0000 + host).into());
             let (partition, partition_since) = (String::new(), since);
             list.insert(
                 address.into(),
-                Endpoint { name, customer, by, since, log_index, partition, partition_since },
+                Endpoint { name, customer_label, by, since, log_index, partition, partition_since },
             );
         }
         let endpoints = Endpoints(Arc::new(list));

@@ -56,12 +56,12 @@ impl Endpoints {
                 && text.is_none_or(|text| {
                     text.matches_network(network)
                         || text.matches_text(&endpoint.name)
-                        || text.matches_text(&endpoint.customer)
+                        || text.matches_text(&endpoint.customer_label)
                 })
         };
         let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
             EndpointSort::Name => Key::Text(TextFilter::shown(endpoint.name.as_bytes())),
-            EndpointSort::Customer => Key::Text(TextFilter::shown(endpoint.customer.as_bytes())),
+            EndpointSort::Customer => Key::Text(TextFilter::shown(endpoint.customer_label.as_bytes())),
             EndpointSort::Network => Key::Network(network),
             EndpointSort::Since => Key::Time(endpoint.since),
         };
@@ -82,7 +82,7 @@ impl Endpoints {
     pub fn by_customer(&self, counts: impl Iterator<Item = (IpAddr, usize)>) -> Vec<(Option<Text>, usize)> {
         let mut sums: BTreeMap<Option<&Text>, usize> = BTreeMap::new();
         for (address, count) in counts {
-            let customer = self.of(address).map(|endpoint| &endpoint.customer);
+            let customer = self.of(address).map(|endpoint| &endpoint.customer_label);
             *sums.entry(customer.filter(|customer| !customer.is_empty())).or_default() += count;
         }
         let mut sums: Vec<_> = sums.into_iter().map(|(customer, sum)| (customer.cloned(), sum)).collect();

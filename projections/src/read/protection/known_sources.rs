@@ -67,7 +67,7 @@ impl ReadModels {
             let named = self.endpoints.of(system);
             text.matches_address(system)
                 || named
-                    .is_some_and(|named| text.matches_text(&named.name) || text.matches_text(&named.customer))
+                    .is_some_and(|named| text.matches_text(&named.name) || text.matches_text(&named.customer_label))
         };
         text.matches_address(row.source())
             || matches!(row, KnownSourceRow::Pair(pair) if system_fits(pair.system))

@@ -29,7 +29,7 @@ pub(super) struct ExpectedRows {
 }
 
 /// Its threads are in the namespace of the thread that makes it, and end when it is dropped.
-pub(super) struct Customer {
+pub(super) struct CustomerWorkload {
     /// The successful registrations of each phone.
     registrations: [Arc<AtomicU64>; 3],
     phones: [Stop; 3],
@@ -41,7 +41,7 @@ pub(super) struct Customer {
     call: Option<Call>,
 }
 
-impl Customer {
+impl CustomerWorkload {
     /// Returns when the guest has booted and serves a call.
     pub(super) fn arrive() -> Self {
         let (registrations, phones) = (<[Arc<AtomicU64>; 3]>::default(), <[Stop; 3]>::default());
@@ -161,7 +161,7 @@ impl Customer {
     }
 }
 
-impl Drop for Customer {
+impl Drop for CustomerWorkload {
     fn drop(&mut self) {
         self.phones.iter().chain([&self.writer]).for_each(Stop::end);
     }

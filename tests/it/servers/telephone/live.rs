@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
-use super::{Call, Customer, Lab, PBX, TOOLS, act, copy, take_over, wait};
+use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, act, copy, take_over, wait};
 use crate::servers::lab::EMULATION_STARVES_HOSTS;
 use crate::servers::small_machine::{is_running, monitor};
 use crate::support::{Scratch, output_of};
@@ -78,7 +78,7 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
     );
     create(&lab, "cloud-disk/disk.qcow2", &more);
     in_office(&lab, || {
-        let mut customer = Customer::arrive();
+        let mut customer = CustomerWorkload::arrive();
         let mut ssh = Command::new("ssh");
         ssh.args([
             "-F",

@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
-use super::customer::{Customer, ExpectedRows};
+use super::customer::{CustomerWorkload, ExpectedRows};
 use super::{Lab, PBX, Store, act, bare_lab, create, wait};
 use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
 
 /// Runs `story` in the office, with a customer whose telephone system works.
-fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send) {
+fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut CustomerWorkload) + Send) {
     let Some(mut lab) = bare_lab(test, OWN_SERVERS) else {
         return;
     };
@@ -26,13 +26,13 @@ fn with_customer(test: &str, story: impl FnOnce(&mut Lab, &mut Customer) + Send)
     std::thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            story(&mut lab, &mut Customer::arrive());
+            story(&mut lab, &mut CustomerWorkload::arrive());
         });
     });
 }
 
 /// Runs a job while the customer works, and cuts all hosts off.
-fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut Customer, line: &str) -> ExpectedRows {
+fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut CustomerWorkload, line: &str) -> ExpectedRows {
     let point = customer.works_during(|| drop(act(lab, line)));
     lab.lose_hosts();
     point

@@ -10,7 +10,7 @@ use std::thread;
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
-use super::customer::Customer;
+use super::customer::CustomerWorkload;
 use super::{Lab, PBX, Store, TOOLS, bare_lab, create, patience, wait};
 use crate::support::{Scratch, output_of};
 
@@ -47,7 +47,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         let work = scope.spawn(|| {
             office.enter().unwrap();
             let mut said = String::new();
-            Customer::arrive().loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
+            CustomerWorkload::arrive().loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
             said
         });
         work.join().unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))

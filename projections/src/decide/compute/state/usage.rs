@@ -66,7 +66,8 @@ struct Progress {
 
 /// A partition from its creation to its removal. A later one of the same name is another customer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Customer {
+#[serde(rename = "Customer")]
+pub struct CustomerUsage {
     /// Counts the partitions that were ever made, from 1.
     pub id: u32,
     /// Whether the partition was removed.
@@ -86,7 +87,7 @@ pub struct UsageBook {
     /// The first month for which some host has a day left to record.
     first_unrecorded: Month,
     /// The customers who have had each name, the oldest first.
-    customers: BTreeMap<String, Vec<Customer>>,
+    customers: BTreeMap<String, Vec<CustomerUsage>>,
     last_customer: u32,
     /// The time zone of days and months; empty: UTC.
     time_zone: String,
@@ -115,16 +116,16 @@ impl UsageBook {
     }
 
     /// The last customer who has had this name; `None` for the partition system.
-    pub fn customer_named(&self, partition: &str) -> Option<&Customer> {
+    pub fn customer_named(&self, partition: &str) -> Option<&CustomerUsage> {
         self.customers.get(partition)?.last()
     }
 
     /// The customer who pays for a row of usage.
-    pub fn customer_of(&self, row: &Subject) -> Option<&Customer> {
+    pub fn customer_of(&self, row: &Subject) -> Option<&CustomerUsage> {
         self.payer_for(&row.partition, row.id)
     }
 
-    pub(super) fn payer_for(&self, partition: &str, vps: VpsId) -> Option<&Customer> {
+    pub(super) fn payer_for(&self, partition: &str, vps: VpsId) -> Option<&CustomerUsage> {
         let named = self.customers.get(partition)?;
         named.iter().rfind(|customer| customer.servers.contains_key(&vps)).or(named.last())
     }
@@ -149,7 +150,7 @@ impl UsageBook {
 
     pub(in crate::decide::compute) fn add_customer(&mut self, partition: &str) {
         self.last_customer = self.last_customer.saturating_add(1);
-        let new = Customer {
+        let new = CustomerUsage {
             id: self.last_customer,
             is_removed: false,
             servers: BTreeMap::new(),

@@ -271,7 +271,7 @@ fn condition(
         "country" => Condition::Country(country(value)?),
         "host" => Condition::Host(host(value, hosts)?),
         "endpoint" => system((&text, value), endpoints, |endpoint| &endpoint.name),
-        "customer" => system((&text, value), endpoints, |endpoint| &endpoint.customer),
+        "customer" => system((&text, value), endpoints, |endpoint| &endpoint.customer_label),
         _ => {
             return Err("no field is called that; choose from, to, agent, account, type, rule, country, host, endpoint \
                         or customer, or put the text in quotes"
