@@ -19,7 +19,7 @@ mod past;
 mod processes;
 mod remotes;
 mod secrets;
-mod tasks;
+mod background_tasks;
 
 use std::fmt;
 use std::net::IpAddr;
@@ -57,7 +57,7 @@ pub use self::past::{IndexOrTime, Backtested, EntriesFound, EntryQuery, Past, Pa
 pub use self::processes::{SandboxState, ProcessView};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
 pub use self::secrets::{SecretError, Secrets};
-pub use self::tasks::{RunsOn, TaskActivity, TaskView};
+pub use self::background_tasks::{RunsOn, BackgroundTaskActivity, BackgroundTaskView};
 pub use projections::cluster_view::{ClusterView, HostView, Role};
 
 /// Has commands carried out.
@@ -168,7 +168,7 @@ pub trait Reads: Send + Sync + 'static {
     fn monitoring_counters(&self) -> MonitoringCounters;
 
     /// The background tasks of the host that answers, by name.
-    fn tasks(&self) -> Vec<TaskView>;
+    fn background_tasks(&self) -> Vec<BackgroundTaskView>;
 
     /// The processes of the host that answers.
     fn processes(&self) -> Vec<ProcessView>;

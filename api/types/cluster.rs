@@ -13,7 +13,7 @@ mod process;
 mod projection;
 mod setup;
 mod summary;
-mod task;
+mod background_task;
 
 pub use self::alert::{AffectedServer, AlertSubject, ClusterAlert, Fate, PutSilence};
 pub use self::entry::{
@@ -38,4 +38,4 @@ pub use self::process::{Guard, Process};
 pub use self::projection::{Projection, Rebuild, RebuildEnded, RebuildOutcome, Rebuilding};
 pub use self::setup::{Device, Listener, ListenerProtocol, Setup};
 pub use self::summary::{AttackTotals, BlockedNow, Summary};
-pub use self::task::{RunsOn, Task, TaskActivity};
+pub use self::background_task::{RunsOn, BackgroundTaskStatus, BackgroundTaskActivity};

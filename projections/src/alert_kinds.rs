@@ -282,7 +282,7 @@ kinds! {
     /// A feed cannot be fetched or read, or its last file has expired.
     FeedFailing = "feed-failing", Warning, SET_UP, "Feed Failing";
     /// A background task of a host fails.
-    TaskFailing = "task-failing", Warning, SET_UP, "Background Task Failing";
+    BackgroundTaskFailing = "task-failing", Warning, SET_UP, "Background Task Failing";
     /// One customer's servers have caused too many mails within an hour. Further ones are sent when
     /// that hour is over.
     AlertsRateLimited = "alerts-rationed", Warning, Some(0), "Too Many Alerts of a Customer";

@@ -42,7 +42,7 @@ pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox
 pub use self::fraud::{is_fraud_source, origin_of_fraud};
 pub use self::list::{findings, is_orphan, open, open_about, recorded};
 pub use self::own::{
-    FailingTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
+    FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
 };
 pub use self::phones::{PhoneFacts, Side};
 pub use self::reachability::{forwards_lost_text, names_lost_text};

@@ -15,7 +15,7 @@ use actuators::system;
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
 use api_types::List;
-use api_types::cluster::{Cluster, ClusterAlert, Host, MailSettings, Outbox, OutboxQueue, Task};
+use api_types::cluster::{Cluster, ClusterAlert, Host, MailSettings, Outbox, OutboxQueue, BackgroundTaskStatus};
 use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
 use cli::cluster::span;
@@ -201,8 +201,8 @@ fn secrets_finding(config: &Config) -> Finding {
 
 /// Why the running host lacks keys of secrets, or cannot delete them.
 fn keys_finding(config: &Config) -> Option<Finding> {
-    let tasks: List<Task> = read(config, "/tasks")?;
-    let task = tasks.items.into_iter().find(|task| task.name == "secret_keys")?;
+    let background_tasks: List<BackgroundTaskStatus> = read(config, "/tasks")?;
+    let task = background_tasks.items.into_iter().find(|task| task.name == "secret_keys")?;
     Some(Finding { subject: "keys", health: Health::Bad, detail: task.problem? })
 }
 

@@ -49,7 +49,7 @@ mod start;
 mod state;
 pub mod storage;
 mod supervisor;
-pub(crate) mod tasks;
+pub(crate) mod background_tasks;
 mod twin;
 mod priority_spawner;
 mod workers;
@@ -80,7 +80,7 @@ use self::workers::{Workers, launcher};
 use crate::panics;
 
 /// Threads that run tasks.
-const TASK_THREADS: usize = 2;
+const ASYNC_THREADS: usize = 2;
 /// How often a running host checks that its threads run.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it returns free memory to the system.
@@ -101,7 +101,7 @@ pub fn run(
     announce: impl FnOnce(&str, &api::HttpServer) -> anyhow::Result<()>,
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
-    let company = compute::tasks::start_engine_service(&config.engines);
+    let company = compute::background_tasks::start_engine_service(&config.engines);
     confinement::prepare()?;
     sensing::sensor::check(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;
@@ -139,9 +139,9 @@ pub fn run(
 fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
     let name =
-        move || if started.fetch_add(1, Ordering::Relaxed) < TASK_THREADS { "tasks" } else { panics::JOB };
+        move || if started.fetch_add(1, Ordering::Relaxed) < ASYNC_THREADS { "tasks" } else { panics::JOB };
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(TASK_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
+    builder.worker_threads(ASYNC_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
 }
 
 /// Runs a worker of a host: `palisade worker JOB`, or `palisade worker launcher JOB...`.

@@ -4,14 +4,14 @@ use projections::alerts;
 
 use super::{Exposition, Kind, escaped};
 use crate::app::App;
-use crate::ports::TaskView;
+use crate::ports::BackgroundTaskView;
 
 pub(super) fn exposition(app: &App) -> String {
     let (reads, mut to) = (&app.ports.reads, Exposition::default());
-    let (cluster, tasks, now) = (reads.cluster(), reads.tasks(), reads.now());
+    let (cluster, background_tasks, now) = (reads.cluster(), reads.background_tasks(), reads.now());
     let views = reads.views();
     to.family(Kind::Gauge, "palisade_alert", "Always 1 for each open alert of the cluster.");
-    for alert in alerts::open(&views, &cluster, &TaskView::failing(&tasks), now) {
+    for alert in alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now) {
         let [id, kind, subject] = [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
         let (severity, silenced) =
             (alert.severity.name(), views.mail.alerts.silenced_until(&alert.id, now).is_some());

@@ -22,7 +22,7 @@ use crate::authorize::Permission::SignedIn;
 use crate::dto::compute::ComputeView;
 use crate::dto::page;
 use crate::error::ApiError;
-use crate::ports::TaskView;
+use crate::ports::BackgroundTaskView;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/alerts", |call| Box::pin(list(call))).paged().needs(SignedIn).by_partition(),
@@ -79,7 +79,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     (!kind.is_empty()).then(|| check_kind("kind", &kind)).transpose()?;
     let host =
         (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
-    let (cluster, tasks, now) = (context.cluster(), call.app.ports.reads.tasks(), context.now());
+    let (cluster, background_tasks, now) = (context.cluster(), call.app.ports.reads.background_tasks(), context.now());
     context.json(&context.view(|views| {
         let (shown, servers) = (ComputeView::new(views, now), named_servers(views, rights, &vps));
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
@@ -90,7 +90,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             None => alerts::open_about(
                 views,
                 &cluster,
-                &TaskView::failing(&tasks),
+                &BackgroundTaskView::failing(&background_tasks),
                 is_narrow.then_some(&ids),
                 now,
             ),
@@ -138,11 +138,11 @@ async fn dismiss(call: Call) -> Result<Response, ApiError> {
 /// The id and the kind of the open or ended alert that the path names.
 fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
     let (reads, typed, rights) = (&call.app.ports.reads, call.path_value("alert"), call.rights()?);
-    let (cluster, tasks, now) = (reads.cluster(), reads.tasks(), reads.now());
+    let (cluster, background_tasks, now) = (reads.cluster(), reads.background_tasks(), reads.now());
     let mut found = {
         let views = reads.views();
         let (shown, open) =
-            (ComputeView::new(&views, now), alerts::open(&views, &cluster, &TaskView::failing(&tasks), now));
+            (ComputeView::new(&views, now), alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now));
         let all = open.iter().chain(views.mail.alerts.ended().map(|(alert, _)| alert));
         let named = all.filter(|alert| MIN_ID_PREFIX_LENGTH <= typed.len() && alert.id.starts_with(typed));
         let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));

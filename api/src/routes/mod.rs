@@ -55,7 +55,7 @@ mod setup;
 mod stats;
 mod summary;
 mod table;
-mod tasks;
+mod background_tasks;
 mod users;
 mod waiting;
 
@@ -142,7 +142,7 @@ const RESOURCES: [&[Route]; 75] = [
     membership::ROUTES,
     license::ROUTES,
     projections::ROUTES,
-    tasks::ROUTES,
+    background_tasks::ROUTES,
     processes::ROUTES,
     settings::ROUTES,
     mail::ROUTES,

@@ -55,7 +55,7 @@ mod server_lists;
 mod setup;
 mod sign_in;
 mod sites;
-mod tasks;
+mod background_tasks;
 mod test_call;
 mod types;
 mod users;

@@ -33,7 +33,7 @@ use crate::ports::{
     Accepted, IndexOrTime, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptReason,
     ExemptNetwork, GeoDatabase, GeoSource, SandboxState, HostView, ListenerProtocol, MachineView, MonitoringCounters, OnSuspiciousDatabase,
     Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleCounters, RunsOn,
-    SipListener, StateHash, Submit, SubmitError, TableCounters, Tail, TaskActivity, TaskView, TestStep,
+    SipListener, StateHash, Submit, SubmitError, TableCounters, Tail, BackgroundTaskActivity, BackgroundTaskView, TestStep,
 };
 
 /// The actor of commands that do not come through the API.
@@ -644,11 +644,11 @@ impl Reads for World {
         }]
     }
 
-    fn tasks(&self) -> Vec<TaskView> {
-        let mut webhook = TaskView::new("webhook", RunsOn::EveryHost);
+    fn background_tasks(&self) -> Vec<BackgroundTaskView> {
+        let mut webhook = BackgroundTaskView::new("webhook", RunsOn::EveryHost);
         webhook.end_run(START, Some("the server answers with status 503".to_owned()));
-        let activity = TaskActivity::StandsBy;
-        vec![TaskView { activity, ..TaskView::new("feed_downloads", RunsOn::LeaderOnly) }, webhook]
+        let activity = BackgroundTaskActivity::StandsBy;
+        vec![BackgroundTaskView { activity, ..BackgroundTaskView::new("feed_downloads", RunsOn::LeaderOnly) }, webhook]
     }
 
     fn now(&self) -> Timestamp {

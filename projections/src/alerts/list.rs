@@ -10,7 +10,7 @@ use log_format::event::Alert;
 use log_format::ids::VpsId;
 use log_format::time::Timestamp;
 
-use super::own::{FailingTask, failing_tasks};
+use super::own::{FailingBackgroundTask, failing_background_tasks};
 use super::{
     AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts, responsible_host,
     readiness, remotes, routes, servers,
@@ -59,15 +59,15 @@ pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
 }
 
 /// The open alerts, the gravest first. One whose beginning is not known has the time zero.
-pub fn open(views: &ReadModels, cluster: &ClusterView, tasks: &[FailingTask], now: Timestamp) -> Vec<Alert> {
-    open_about(views, cluster, tasks, None, now)
+pub fn open(views: &ReadModels, cluster: &ClusterView, background_tasks: &[FailingBackgroundTask], now: Timestamp) -> Vec<Alert> {
+    open_about(views, cluster, background_tasks, None, now)
 }
 
 /// The same. With `only` it is quicker, and is complete only about hosts, pools and those servers.
 pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,
-    tasks: &[FailingTask],
+    background_tasks: &[FailingBackgroundTask],
     only: Option<&[VpsId]>,
     now: Timestamp,
 ) -> Vec<Alert> {
@@ -75,7 +75,7 @@ pub fn open_about(
     let mut alerts = findings_about(views, cluster, only, now).found;
     alerts.extend(cluster::no_leader(cluster));
     alerts.extend(hosts::unheard(shown, cluster));
-    alerts.extend(failing_tasks(cluster, tasks));
+    alerts.extend(failing_background_tasks(cluster, background_tasks));
     for alert in &mut alerts {
         alert.since = log.get(&alert.id).map_or(alert.since, |open| open.alert.since);
     }

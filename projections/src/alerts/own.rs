@@ -30,7 +30,7 @@ const OUTAGES: [AlertKind; 3] =
 #[derive(Debug, Clone, Default)]
 pub struct OwnFacts {
     /// Its background tasks that fail.
-    pub tasks: Vec<FailingTask>,
+    pub background_tasks: Vec<FailingBackgroundTask>,
     /// Its pools; `None` if the engine service does not tell.
     pub pools: Option<Vec<PoolLiveness>>,
     /// Its servers that are to run.
@@ -47,7 +47,7 @@ pub struct OwnFacts {
 
 /// A background task that fails.
 #[derive(Debug, Clone)]
-pub struct FailingTask {
+pub struct FailingBackgroundTask {
     /// Its name.
     pub name: &'static str,
     /// Its last error.
@@ -153,7 +153,7 @@ pub fn off_network(compute: &Compute, vps: &Vps, seen: Option<Connection>) -> Op
 /// The troubles that only this host can see. An open alert that it cannot judge now stays open.
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
     let (this, mut findings) = (cluster.this, Findings::default());
-    findings.found.extend(failing_tasks(cluster, &facts.tasks));
+    findings.found.extend(failing_background_tasks(cluster, &facts.background_tasks));
     findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
     audio::of_uplink(&AlertTarget::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
     for liveness in facts.pools.iter().flatten() {
@@ -234,7 +234,7 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
 }
 
 /// The troubles of the background tasks of the host that runs them.
-pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec<Alert> {
+pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: &[FailingBackgroundTask]) -> Vec<Alert> {
     let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has none that could
     // test it.
@@ -242,12 +242,12 @@ pub(super) fn failing_tasks(cluster: &ClusterView, tasks: &[FailingTask]) -> Vec
         matches!(task, "geoip" | "feed_downloads" | "mail" | "webhook")
             || (task == "selftest" && cluster.hosts.len() == 1)
     };
-    let failing = tasks.iter().filter(|task| !is_told(task.name));
+    let failing = background_tasks.iter().filter(|task| !is_told(task.name));
     let failing = failing.map(|task| format!("task {}: {}", task.name, task.problem));
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
     let remedy = "the page Health shows the host's tasks";
     let alert = |text| {
-        AlertTarget::host(cluster.this, name).alert(AlertKind::TaskFailing, &format!("{name}: {text}"), remedy)
+        AlertTarget::host(cluster.this, name).alert(AlertKind::BackgroundTaskFailing, &format!("{name}: {text}"), remedy)
     };
     Vec::from_iter(text.map(alert))
 }

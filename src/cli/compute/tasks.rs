@@ -69,15 +69,15 @@ pub struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Show a task with its steps
-    Show(Task),
+    Show(TaskArguments),
     /// Wait for the end of a task
-    Wait(Task),
+    Wait(TaskArguments),
     /// Cancel a running task and roll back its changes
-    Cancel(Task),
+    Cancel(TaskArguments),
 }
 
 #[derive(Args)]
-struct Task {
+struct TaskArguments {
     /// The task's id, or its first digits
     #[arg(value_parser = named)]
     id: String,
@@ -99,8 +99,8 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
             let tasks = of_servers(vps, |of| get_items(&list.host, &format!("/vps-tasks?per={limit}{of}")))?;
             TABLE.print(&tasks, list.format);
         }
-        Some(Command::Show(Task { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
-        Some(Command::Wait(Task { id, host })) => {
+        Some(Command::Show(TaskArguments { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
+        Some(Command::Wait(TaskArguments { id, host })) => {
             let ended = output::aside(|| wait_until_task_ends(host, id));
             // A script also gets a task that has failed.
             if ended.is_err() && output::is_json() {
@@ -108,7 +108,7 @@ pub fn run(Arguments { command, vps, limit, list }: &Arguments) -> Result<(), Fa
             }
             show(&ended?);
         }
-        Some(Command::Cancel(Task { id, host })) => {
+        Some(Command::Cancel(TaskArguments { id, host })) => {
             submit_empty(host, "POST", &format!("{}/cancel", resource_path("vps-tasks", id)))?;
             println!("cancelled task {id}; what it has made is being removed");
         }

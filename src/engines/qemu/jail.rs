@@ -25,7 +25,7 @@ const USERS: u32 = 1 << 20;
 const USER_FILE: &str = "user.json";
 const ROOT_FOLDER: &str = "root";
 /// The most threads and processes in a machine's cgroup. A QEMU with 255 processors has about 350.
-const MAX_TASKS: &str = "2048";
+const MAX_PIDS: &str = "2048";
 
 /// Whether a QEMU of ours may run as this user. It is root while it starts.
 pub(super) fn is_owner(user: u32) -> bool {
@@ -84,7 +84,7 @@ pub(super) fn cgroup(server_dir: &ServerDir) -> Cgroup {
 /// lower guess at QEMU's own needs would end the machine.
 pub(super) fn provide_cgroup(server_dir: &ServerDir) -> Cgroup {
     let cgroup = Cgroup::provide(&cgroup_name(server_dir));
-    cgroup.set("pids.max", MAX_TASKS);
+    cgroup.set("pids.max", MAX_PIDS);
     cgroup
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::ports::{
     Accepted, IndexOrTime, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
     LicenseFetchError, MachineView, MonitoringCounters, FeedListing, OnSuspiciousDatabase, Past, PastError, ProcessView, ProjectionView,
-    Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TaskView, TestStep,
+    Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, BackgroundTaskView, TestStep,
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -39,7 +39,7 @@ use super::state::{CheckpointStatus, EndedRebuild, naming};
 use super::storage::checkpoints;
 use super::storage::history::HistoryCache;
 use super::storage::log_search::LogSearch;
-use super::tasks::geoip::DatabaseValidator;
+use super::background_tasks::geoip::DatabaseValidator;
 use super::workers::Workers;
 use crate::exemptions::exemption_of;
 
@@ -234,9 +234,9 @@ impl Reads for ApiBackend {
         self.host.state.monitoring_counters.read(self.host.clocks.now())
     }
 
-    fn tasks(&self) -> Vec<TaskView> {
-        let tasks = self.host.state.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        tasks.values().cloned().collect()
+    fn background_tasks(&self) -> Vec<BackgroundTaskView> {
+        let background_tasks = self.host.state.background_tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        background_tasks.values().cloned().collect()
     }
 
     fn processes(&self) -> Vec<ProcessView> {

@@ -25,7 +25,7 @@ pub(crate) mod sites;
 mod standbys;
 pub(crate) mod state_backup;
 mod foreign_machines;
-pub(crate) mod tasks;
+pub(crate) mod background_tasks;
 pub(crate) mod test_calls;
 mod updates;
 pub(crate) mod watch;

@@ -104,7 +104,7 @@ impl HostHandle {
 
     /// Wakes background tasks although the log has not advanced, for example because a file has
     /// arrived.
-    pub(crate) fn wake_tasks(&self) {
+    pub(crate) fn wake_background_tasks(&self) {
         self.state.applied.send_modify(|_| {});
     }
 

@@ -3,5 +3,5 @@
 pub(crate) mod direct;
 pub(crate) mod notifier;
 mod outbox_worker;
-pub(crate) mod tasks;
+pub(crate) mod background_tasks;
 pub mod webhook;

@@ -67,7 +67,7 @@ impl<'a> Reloader<'a> {
         if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.started.data) {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
-        host.handle.wake_tasks();
+        host.handle.wake_background_tasks();
         for key in needing_a_restart(&self.text, &text) {
             tracing::warn!(key, "a changed key needs a restart: run `systemctl restart palisade`");
         }

@@ -6,7 +6,7 @@
 use std::sync::{Arc, LazyLock, PoisonError};
 use std::time::Duration;
 
-use api::ports::{RunsOn, TaskActivity, TaskView};
+use api::ports::{RunsOn, BackgroundTaskActivity, BackgroundTaskView};
 use log_format::ids::LogIndex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -70,13 +70,13 @@ fn end_of_wait(grid_start: Instant, now: Instant, after: Duration) -> Instant {
 
 /// How a run of a task ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct TaskOutcome {
+pub(crate) struct BackgroundTaskOutcome {
     next: Next,
     problem: Option<String>,
     progress: Option<String>,
 }
 
-impl TaskOutcome {
+impl BackgroundTaskOutcome {
     /// Everything that was due is done.
     pub(crate) fn ok(next: Next) -> Self {
         Self { next, problem: None, progress: None }
@@ -103,24 +103,24 @@ pub(crate) trait BackgroundTask: Send + 'static {
     const PAUSE: Duration = Duration::from_secs(1);
 
     /// Does what is due, and says when to run again.
-    fn run_once(&mut self) -> impl Future<Output = TaskOutcome> + Send;
+    fn run_once(&mut self) -> impl Future<Output = BackgroundTaskOutcome> + Send;
 }
 
 /// Runs a task for as long as the process runs.
 pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
     let mut applied = host.state.applied.subscribe();
-    let note = |change: &dyn Fn(&mut TaskView)| {
-        let mut tasks = host.state.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        change(tasks.entry(T::NAME).or_insert_with(|| TaskView::new(T::NAME, T::RUNS_ON)));
+    let note = |change: &dyn Fn(&mut BackgroundTaskView)| {
+        let mut background_tasks = host.state.background_tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        change(background_tasks.entry(T::NAME).or_insert_with(|| BackgroundTaskView::new(T::NAME, T::RUNS_ON)));
     };
     loop {
         applied.mark_unchanged();
         let next = if T::RUNS_ON == RunsOn::LeaderOnly && !host.is_leader() {
-            note(&|view| view.activity = TaskActivity::StandsBy);
+            note(&|view| view.activity = BackgroundTaskActivity::StandsBy);
             Next::After(LEADER_POLL_INTERVAL)
         } else {
-            note(&|view| view.activity = TaskActivity::Runs);
-            let TaskOutcome { next, problem, progress } = task.run_once().await;
+            note(&|view| view.activity = BackgroundTaskActivity::Runs);
+            let BackgroundTaskOutcome { next, problem, progress } = task.run_once().await;
             let ended = host.clocks.now().wall;
             note(&|view| {
                 view.end_run(ended, problem.clone());

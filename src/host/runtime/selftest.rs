@@ -44,7 +44,7 @@ use self::rounds::TestActions;
 use self::watch::Watch;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
-use super::runner::{BackgroundTask, Next, TaskOutcome};
+use super::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use super::sensing::sensor;
 use super::workers::Workers;
 use super::workers::job::tested_devices;
@@ -276,15 +276,15 @@ pub(crate) struct DailySelfTest {
 impl BackgroundTask for DailySelfTest {
     const NAME: &'static str = "selftest";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if !std::mem::replace(&mut self.is_due, true) {
-            return TaskOutcome::ok(Next::After(FIRST_AFTER));
+            return BackgroundTaskOutcome::ok(Next::After(FIRST_AFTER));
         }
         match self.selftest.start() {
-            Ok(_) => TaskOutcome::ok(Next::After(TEST_INTERVAL)),
+            Ok(_) => BackgroundTaskOutcome::ok(Next::After(TEST_INTERVAL)),
             Err(Refusal { detail: reason, .. }) => {
                 tracing::debug!(reason, "this host does not test its protection now");
-                TaskOutcome::failed(Next::After(FIRST_AFTER), reason)
+                BackgroundTaskOutcome::failed(Next::After(FIRST_AFTER), reason)
             }
         }
     }

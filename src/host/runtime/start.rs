@@ -43,7 +43,7 @@ use super::compute::routing::RoutingTask;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteHandler, SiteTask};
 use super::compute::state_backup::StateBackupTask;
-use super::compute::tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
+use super::compute::background_tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::test_calls::TestCallTask;
 use super::compute::watch::WatchTask;
 use super::driver::{self, OutputSinks};
@@ -61,7 +61,7 @@ use super::handle::HostHandle;
 use super::health::alerts::AlertListTask;
 use super::health::call_task::CallTask;
 use super::health::conflicts::ConflictTask;
-use super::health::handover::task::HandoverTask;
+use super::health::handover::background_task::HandoverTask;
 use super::health::monitor::ServiceMonitor;
 use super::health::reports::HealthReports;
 use super::identity::{Addresses, CertificateFiles};
@@ -71,7 +71,7 @@ use super::listeners::Listeners;
 use super::machine::{Machine, Survey};
 use super::notify::direct::DirectAlertTask;
 use super::notify::notifier::Notifier;
-use super::notify::tasks::{MailTask, WebhookTask};
+use super::notify::background_tasks::{MailTask, WebhookTask};
 use super::peers::authority::KeyFile;
 use super::peers::bulk;
 use super::peers::ca_key::CaKeyTask;
@@ -90,23 +90,23 @@ use super::sensing::{relay, sensor};
 use super::state::SharedState;
 use super::storage::log_search::LogSearch;
 use super::storage::{chapters, checkpoints, disk_space, history, spool};
-use super::tasks::addresses::AddressReporter;
-use super::tasks::alerts::AlertTask;
-use super::tasks::country_blocks::CountryBlocks;
-use super::tasks::earlier_choices::EarlierChoices;
-use super::tasks::feed_downloads::FeedDownloadTask;
-use super::tasks::feeds::FeedTask;
-use super::tasks::geoip::{DatabaseValidator, GeoIpTask};
-use super::tasks::host_status::StatusReporter;
-use super::tasks::log_maintenance::LogMaintenance;
-use super::tasks::members::MemberList;
-use super::tasks::sensor_policy::SensorPolicy;
-use super::tasks::sign_ins::SignInTask;
-use super::tasks::support::SupportNotes;
-use super::tasks::syslog::Syslog;
-use super::tasks::time_zone::DefaultTimeZone;
-use super::tasks::url_sealing::UrlSealingTask;
-use super::tasks::versions::VersionReporter;
+use super::background_tasks::addresses::AddressReporter;
+use super::background_tasks::alerts::AlertTask;
+use super::background_tasks::country_blocks::CountryBlocks;
+use super::background_tasks::earlier_choices::EarlierChoices;
+use super::background_tasks::feed_downloads::FeedDownloadTask;
+use super::background_tasks::feeds::FeedTask;
+use super::background_tasks::geoip::{DatabaseValidator, GeoIpTask};
+use super::background_tasks::host_status::StatusReporter;
+use super::background_tasks::log_maintenance::LogMaintenance;
+use super::background_tasks::members::MemberList;
+use super::background_tasks::sensor_policy::SensorPolicy;
+use super::background_tasks::sign_ins::SignInTask;
+use super::background_tasks::support::SupportNotes;
+use super::background_tasks::syslog::Syslog;
+use super::background_tasks::time_zone::DefaultTimeZone;
+use super::background_tasks::url_sealing::UrlSealingTask;
+use super::background_tasks::versions::VersionReporter;
 use super::priority_spawner::PrioritySpawner;
 use super::workers::Workers;
 use super::{api_server, twin};
@@ -248,7 +248,7 @@ impl Startup<'_> {
         let exemptions = Exemptions::new(self.config, self.host.clocks.clone());
         *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions.now([]);
         if let Some(resolve) = exemptions.resolve(&self.config.data) {
-            self.start_task(resolve);
+            self.start_background_task(resolve);
         }
         let setup = worker::Setup {
             workers: Arc::clone(self.workers),
@@ -267,12 +267,12 @@ impl Startup<'_> {
     fn start_services(&self, firewall_handle: &FirewallHandle) -> HostServices {
         let host = || Arc::clone(self.host);
         let files = Arc::new(SharedFiles::open(&self.config.data));
-        self.start_task(FileSyncTask::new(host(), Arc::clone(&files)));
+        self.start_background_task(FileSyncTask::new(host(), Arc::clone(&files)));
         let countries = GeoIpTask::start(self.config, Arc::clone(&files), host());
         let geo = countries.geo();
-        self.start_task(countries);
+        self.start_background_task(countries);
         let vault = Vault::new(self.config, host());
-        self.start_task(SecretKeyTask::new(vault.clone()));
+        self.start_background_task(SecretKeyTask::new(vault.clone()));
         HostServices {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
@@ -330,8 +330,8 @@ impl Startup<'_> {
             },
         };
         let paths = PathTracker::start(&self.config.cluster, host());
-        self.start_task(MemberList { host: host(), written: None, paths });
-        self.start_task(CaKeyTask { host: host(), ca_key });
+        self.start_background_task(MemberList { host: host(), written: None, paths });
+        self.start_background_task(CaKeyTask { host: host(), ca_key });
         let started = Transport::start(self.tokio.handle(), setup, listener, self.host.inbox.clone());
         started.context("speak with peers (cluster.ca, cluster.certificate, cluster.key)")
     }
@@ -372,46 +372,46 @@ impl Startup<'_> {
     /// Starts the tasks that use servers outside the cluster.
     fn start_outside(&self, services: &HostServices, firewall_handle: &FirewallHandle) {
         let host = || Arc::clone(self.host);
-        self.start_task(FeedTask {
+        self.start_background_task(FeedTask {
             host: host(),
             files: Arc::clone(&services.files),
             firewall: firewall_handle.clone(),
             applied: None,
         });
         let vault = || services.vault.clone();
-        self.start_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), vault(), self.config));
-        self.start_task(UrlSealingTask { host: host(), vault: vault() });
-        self.start_task(MailTask::new(Arc::clone(&services.notifier)));
-        self.start_task(WebhookTask::new(Arc::clone(&services.notifier)));
-        self.start_task(DirectAlertTask::new(Arc::clone(&services.notifier), self.config.alert_delay));
-        self.start_task(AlertListTask::new(host(), self.config.alert_delay));
+        self.start_background_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), vault(), self.config));
+        self.start_background_task(UrlSealingTask { host: host(), vault: vault() });
+        self.start_background_task(MailTask::new(Arc::clone(&services.notifier)));
+        self.start_background_task(WebhookTask::new(Arc::clone(&services.notifier)));
+        self.start_background_task(DirectAlertTask::new(Arc::clone(&services.notifier), self.config.alert_delay));
+        self.start_background_task(AlertListTask::new(host(), self.config.alert_delay));
         if let Some(syslog) = &self.config.syslog {
-            self.start_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
+            self.start_background_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
         }
     }
 
     /// Starts the tasks for virtual servers. They rest on a host without an engine service.
     fn start_compute(&self, services: &HostServices) {
         let engines = || Arc::clone(&services.engines);
-        self.start_task(CapabilityReportTask { engines: engines(), misses: 0 });
-        self.start_task(LeaseTask(engines()));
-        self.start_task(ReconcilerTask::new(engines()));
-        self.start_task(BridgeTask(engines()));
-        self.start_task(WatchTask::new(engines()));
-        self.start_task(AloneTask::new(engines()));
-        self.start_task(IsolationTask::new(engines()));
-        self.start_task(RoutingTask::new(engines()));
-        self.start_task(LostSnapshotCheckTask(engines()));
-        self.start_task(SnapshotSizeTask::new(engines()));
-        self.start_task(ManifestTask::new(engines()));
-        self.start_task(SiteTask::new(engines()));
-        self.start_task(CertificateOrderTask(engines()));
-        self.start_task(RenewalWindowTask::new(engines()));
-        self.start_task(RevocationTask::new(engines()));
-        self.start_task(GuestCertificateTask::new(engines()));
+        self.start_background_task(CapabilityReportTask { engines: engines(), misses: 0 });
+        self.start_background_task(LeaseTask(engines()));
+        self.start_background_task(ReconcilerTask::new(engines()));
+        self.start_background_task(BridgeTask(engines()));
+        self.start_background_task(WatchTask::new(engines()));
+        self.start_background_task(AloneTask::new(engines()));
+        self.start_background_task(IsolationTask::new(engines()));
+        self.start_background_task(RoutingTask::new(engines()));
+        self.start_background_task(LostSnapshotCheckTask(engines()));
+        self.start_background_task(SnapshotSizeTask::new(engines()));
+        self.start_background_task(ManifestTask::new(engines()));
+        self.start_background_task(SiteTask::new(engines()));
+        self.start_background_task(CertificateOrderTask(engines()));
+        self.start_background_task(RenewalWindowTask::new(engines()));
+        self.start_background_task(RevocationTask::new(engines()));
+        self.start_background_task(GuestCertificateTask::new(engines()));
         let (vault, files) = (services.vault.clone(), Arc::clone(&services.files));
-        self.start_task(StateBackupTask { engines: engines(), vault, files });
-        self.start_task(ScheduleTask {
+        self.start_background_task(StateBackupTask { engines: engines(), vault, files });
+        self.start_background_task(ScheduleTask {
             engines: engines(),
             asked: (0, Duration::ZERO),
             last_poll: (0, Duration::ZERO),
@@ -422,14 +422,14 @@ impl Startup<'_> {
     /// the engine service, which counts calls from now on.
     fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
-        self.start_task(SipReportTask::new(&services.engines, sensors));
-        self.start_task(TestCallTask::new(&services.engines));
-        self.start_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
-        self.start_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
-        self.start_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
-        self.start_task(SamplerTask::new(Arc::clone(&services.metrics), services.health.clone()));
-        self.start_task(HandoverTask::new(&services.health, sensors, &services.metrics));
-        self.start_task(UsageTask::new(self.config, Arc::clone(&services.metrics), services.health.clone()));
+        self.start_background_task(SipReportTask::new(&services.engines, sensors));
+        self.start_background_task(TestCallTask::new(&services.engines));
+        self.start_background_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
+        self.start_background_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
+        self.start_background_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
+        self.start_background_task(SamplerTask::new(Arc::clone(&services.metrics), services.health.clone()));
+        self.start_background_task(HandoverTask::new(&services.health, sensors, &services.metrics));
+        self.start_background_task(UsageTask::new(self.config, Arc::clone(&services.metrics), services.health.clone()));
         Arc::clone(&services.engines)
     }
 
@@ -438,7 +438,7 @@ impl Startup<'_> {
         start()
     }
 
-    fn start_task(&self, task: impl BackgroundTask) {
+    fn start_background_task(&self, task: impl BackgroundTask) {
         self.tokio.spawn(runner::run(task, Arc::clone(self.host)));
     }
 
@@ -471,8 +471,8 @@ impl Startup<'_> {
         // The log may name other authorities than the files; browsers and peers must see the right
         // ones.
         renewal.follow_the_log().context("trust the authorities that the log names")?;
-        self.start_task(renewal);
-        self.start_task(ConsoleCertificateTask::new(
+        self.start_background_task(renewal);
+        self.start_background_task(ConsoleCertificateTask::new(
             Arc::clone(&services.engines),
             http_server.certificate_setter(),
         ));
@@ -522,8 +522,8 @@ impl Startup<'_> {
         let Firewall { firewall_handle, status, exemptions, .. } = firewall;
         let HostServices { geo, selftest, .. } = services;
         let host = || Arc::clone(self.host);
-        self.start_task(CountryBlocks::new(host(), geo.clone(), firewall_handle.clone()));
-        self.start_task(SensorPolicy {
+        self.start_background_task(CountryBlocks::new(host(), geo.clone(), firewall_handle.clone()));
+        self.start_background_task(SensorPolicy {
             host: host(),
             sensors: Arc::clone(sensors),
             firewall_handle: firewall_handle.clone(),
@@ -536,7 +536,7 @@ impl Startup<'_> {
             local_networks: Default::default(),
             guests: Default::default(),
         });
-        self.start_task(StatusReporter {
+        self.start_background_task(StatusReporter {
             host: host(),
             reports: self.config.hep.as_ref().map(|hep| hep.listen),
             sensors: Arc::clone(sensors),
@@ -549,16 +549,16 @@ impl Startup<'_> {
             exemptions,
             signed_in: http_server.session_sources(),
         });
-        self.start_task(VersionReporter { host: host(), kernel: kernel_release() });
+        self.start_background_task(VersionReporter { host: host(), kernel: kernel_release() });
         if let Some(own) = self.config.cluster.hosts.get(&self.config.host) {
-            self.start_task(AddressReporter::new(host(), own.clone()));
+            self.start_background_task(AddressReporter::new(host(), own.clone()));
         }
-        self.start_task(LogMaintenance { host: host() });
-        self.start_task(EarlierChoices::new(host()));
-        self.start_task(DefaultTimeZone { host: host() });
-        self.start_task(SupportNotes { host: host() });
-        self.start_task(SignInTask { host: host(), reporter: http_server.sign_in_reporter() });
-        self.start_task(AlertTask {
+        self.start_background_task(LogMaintenance { host: host() });
+        self.start_background_task(EarlierChoices::new(host()));
+        self.start_background_task(DefaultTimeZone { host: host() });
+        self.start_background_task(SupportNotes { host: host() });
+        self.start_background_task(SignInTask { host: host(), reporter: http_server.sign_in_reporter() });
+        self.start_background_task(AlertTask {
             host: host(),
             secrets: SecretFiles::of(self.config),
             reports: self.config.hep.as_ref().map(|hep| hep.listen),
@@ -568,7 +568,7 @@ impl Startup<'_> {
         });
         selftest.use_sensors(Arc::clone(sensors));
         if self.config.selftest.is_daily {
-            self.start_task(DailySelfTest { selftest, is_due: false });
+            self.start_background_task(DailySelfTest { selftest, is_due: false });
         }
         Ok(())
     }

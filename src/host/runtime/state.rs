@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use api::ports::{FeedListing, TaskView};
+use api::ports::{FeedListing, BackgroundTaskView};
 use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
@@ -52,7 +52,7 @@ pub(crate) struct SharedState {
     /// What fails on saved states and old chapters, by the kind of work.
     pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
     /// How background tasks are doing, by name.
-    pub(crate) tasks: Mutex<BTreeMap<&'static str, TaskView>>,
+    pub(crate) background_tasks: Mutex<BTreeMap<&'static str, BackgroundTaskView>>,
     /// The old chapters of which this host has only the seals.
     pub(crate) awaited_chapters: AtomicUsize,
     /// Dangers that this host has noticed.
@@ -87,7 +87,7 @@ impl SharedState {
             checkpoint_status: Mutex::default(),
             log_troubles: Mutex::default(),
             awaited_chapters: AtomicUsize::default(),
-            tasks: Mutex::default(),
+            background_tasks: Mutex::default(),
             dangers: watch::Sender::default(),
             misses_renewals_from: Mutex::default(),
             twins: Mutex::default(),

@@ -19,7 +19,7 @@ pub(super) const ANSWERS: &[AddSchema] = &[
     SchemaGenerator::subschema_for::<Rotated>,
     SchemaGenerator::subschema_for::<List<Projection>>,
     SchemaGenerator::subschema_for::<Rebuilding>,
-    SchemaGenerator::subschema_for::<List<Task>>,
+    SchemaGenerator::subschema_for::<List<BackgroundTaskStatus>>,
     SchemaGenerator::subschema_for::<List<Process>>,
     SchemaGenerator::subschema_for::<Setup>,
     SchemaGenerator::subschema_for::<Licensing>,

@@ -12,7 +12,7 @@ use log_format::ids::VpsId;
 use projections::plan::alone;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A host whose last ping is older does not answer.
@@ -33,11 +33,11 @@ pub(crate) struct AloneTask {
 impl BackgroundTask for AloneTask {
     const NAME: &'static str = "vps_alone";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(INTERVAL);
         self.prepare()
             .await
-            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
+            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
     }
 }
 

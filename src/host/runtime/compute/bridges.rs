@@ -11,7 +11,7 @@ use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The shortest time between two checks of the bridges.
 const BRIDGE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -23,13 +23,13 @@ pub(crate) struct BridgeTask(pub(crate) Arc<EngineHost>);
 impl BackgroundTask for BridgeTask {
     const NAME: &'static str = "vps_bridges";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let networks = u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
         let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * networks);
         self.0
             .report_bridge_states()
             .await
-            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
+            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
     }
 }
 

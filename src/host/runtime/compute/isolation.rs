@@ -16,7 +16,7 @@ use projections::plan::guard::guard;
 use projections::plan::isolation::{ClusterPorts, isolation};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the engine service is asked while nothing changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ impl BackgroundTask for IsolationTask {
     const NAME: &'static str = "vps_isolation";
     const PAUSE: Duration = Duration::from_millis(250);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (next, host) = (Next::OnLogOrAfter(POLL_INTERVAL), Arc::clone(&self.engines.host));
         let (revision, has_service) = {
             let compute = &host.views().compute;
@@ -46,7 +46,7 @@ impl BackgroundTask for IsolationTask {
             self.answered.is_some_and(|(known, at)| known == revision && now < at + POLL_INTERVAL);
         if has_service && !is_current {
             if let Err(problem) = self.isolate_and_report().await {
-                return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
+                return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
             self.answered = Some((revision, now));
         }
@@ -54,10 +54,10 @@ impl BackgroundTask for IsolationTask {
             self.next_listing = now + POLL_INTERVAL;
             if let Err(problem) = self.report_addresses(has_service).await {
                 let problem = format!("guests of other hosts may reach this one: {problem}");
-                return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
+                return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
         }
-        TaskOutcome::ok(next)
+        BackgroundTaskOutcome::ok(next)
     }
 }
 

@@ -9,7 +9,7 @@ use log_format::ids::{Epoch, RecoveryPointId, VpsId};
 use projections::plan::manifests::Manifests;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The most manifests in one request, whose line has a limit.
 const MAX_MANIFESTS_AT_ONCE: usize = 16;
@@ -70,7 +70,7 @@ impl BackgroundTask for ManifestTask {
     const NAME: &'static str = "manifests";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (host, next) = (&self.engines.host, Next::OnLogOrAfter(REPEAT_INTERVAL));
         let now = host.clocks.now().monotonic;
         if self.begun_at + REPEAT_INTERVAL <= now {
@@ -80,7 +80,7 @@ impl BackgroundTask for ManifestTask {
             let compute = &host.views().compute;
             // A service that does not answer has an alert of its own.
             if self.revision == Some(compute.revision()) || compute.capabilities_of(host.identity.host).is_err() {
-                return TaskOutcome::ok(next);
+                return BackgroundTaskOutcome::ok(next);
             }
             (compute.revision(), self.plan(Manifests { compute, cluster: host.identity.cluster }))
         };
@@ -90,9 +90,9 @@ impl BackgroundTask for ManifestTask {
             failure = self.engines.query(request).await.err().or(failure);
         }
         if let Some(problem) = failure {
-            return TaskOutcome::failed(Next::After(RETRY_DELAY), problem.detail);
+            return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), problem.detail);
         }
         (self.written, self.revision) = (wanted, Some(revision));
-        TaskOutcome::ok(next)
+        BackgroundTaskOutcome::ok(next)
     }
 }

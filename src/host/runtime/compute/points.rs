@@ -12,7 +12,7 @@ use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The pause between two checks that all of this host's snapshots still exist.
 const LOST_SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
@@ -29,7 +29,7 @@ pub(crate) struct LostSnapshotCheckTask(pub(crate) Arc<EngineHost>);
 impl BackgroundTask for LostSnapshotCheckTask {
     const NAME: &'static str = "point_inventory";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.0.local_host_id();
         let servers: BTreeSet<VpsId> = {
             let views = self.0.host.views();
@@ -44,7 +44,7 @@ impl BackgroundTask for LostSnapshotCheckTask {
             drop(self.0.report_lost_snapshots(vps).await);
             sleep(PAUSE_BETWEEN_SERVERS).await;
         }
-        TaskOutcome::ok(Next::After(LOST_SNAPSHOT_CHECK_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(LOST_SNAPSHOT_CHECK_INTERVAL))
     }
 }
 
@@ -67,7 +67,7 @@ impl BackgroundTask for SnapshotSizeTask {
     const NAME: &'static str = "point_sizes";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().monotonic;
         if self.tried.extract_if(.., |_, at| *at + SIZE_MEASUREMENT_RETRY_DELAY <= now).count() > 0 {
             self.done_at = None;
@@ -82,7 +82,7 @@ impl BackgroundTask for SnapshotSizeTask {
             next.map(|point| (point.vps, point.place.pool.clone(), point.id))
         };
         let Some((vps, pool, point)) = next else {
-            return TaskOutcome::ok(Next::OnLogOrAfter(SIZE_MEASUREMENT_RETRY_DELAY));
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(SIZE_MEASUREMENT_RETRY_DELAY));
         };
         self.tried.insert(point, now);
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
@@ -94,7 +94,7 @@ impl BackgroundTask for SnapshotSizeTask {
         {
             drop(self.engines.report(Report::Measured(vps, point, bytes)).await);
         }
-        TaskOutcome::ok(Next::After(Self::PAUSE))
+        BackgroundTaskOutcome::ok(Next::After(Self::PAUSE))
     }
 }
 

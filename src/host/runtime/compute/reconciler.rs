@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use super::actions;
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The longest rest of the task.
 const LONGEST_REST: Duration = Duration::from_secs(2);
@@ -91,7 +91,7 @@ impl BackgroundTask for ReconcilerTask {
     const NAME: &'static str = "vps_duties";
     const PAUSE: Duration = Duration::from_millis(5);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         self.applied.mark_unchanged();
         self.results.mark_unchanged();
         let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
@@ -119,7 +119,7 @@ impl BackgroundTask for ReconcilerTask {
             _ = log => {}
             () = sleep(rest) => {}
         }
-        TaskOutcome::ok(Next::After(Duration::ZERO))
+        BackgroundTaskOutcome::ok(Next::After(Duration::ZERO))
     }
 }
 

@@ -12,7 +12,7 @@ use projections::plan::routing::{unrecorded_reports, routing};
 use projections::read::Hosting;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the engine service is asked while nothing changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,17 +34,17 @@ impl BackgroundTask for RoutingTask {
     const NAME: &'static str = "vps_routing";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if let Some(wanted) = self.due()
             && let Err(problem) = self.route(wanted).await
         {
             self.answered = None;
-            return TaskOutcome::failed(
+            return BackgroundTaskOutcome::failed(
                 Next::After(POLL_INTERVAL),
                 format!("packets may not reach their servers: {problem}"),
             );
         }
-        TaskOutcome::ok(Next::OnLogOrAfter(self.interval()))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.interval()))
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 
 use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::guest_reports::GuestReport;
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -71,25 +71,25 @@ impl SipReportTask {
 impl BackgroundTask for SipReportTask {
     const NAME: &'static str = "sip_reports";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(RETRY_INTERVAL);
         if let Some(session) = self.opened.take() {
             let ended = self.receive(session).await;
             return ended
-                .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next));
+                .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next));
         }
         if !self.has_servers() {
-            return TaskOutcome::ok(next);
+            return BackgroundTaskOutcome::ok(next);
         }
         let opening = self.engines.client.open_session(SessionRequest::SipReports);
         let answer = timeout(ENGINE_QUERY_TIMEOUT, opening).await;
         match answer {
             Ok(Ok(session)) => {
                 self.opened = Some(session);
-                TaskOutcome::ok(Next::After(Duration::ZERO))
+                BackgroundTaskOutcome::ok(Next::After(Duration::ZERO))
             }
-            Ok(Err(problem)) => TaskOutcome::failed(next, problem.detail),
-            Err(_) => TaskOutcome::failed(next, "the engine service does not answer in time".to_owned()),
+            Ok(Err(problem)) => BackgroundTaskOutcome::failed(next, problem.detail),
+            Err(_) => BackgroundTaskOutcome::failed(next, "the engine service does not answer in time".to_owned()),
         }
     }
 }

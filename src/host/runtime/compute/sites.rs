@@ -3,8 +3,8 @@
 mod handler;
 mod invitation;
 mod source;
-mod task;
+mod background_task;
 pub(super) mod wire;
 
 pub(crate) use self::handler::SiteHandler;
-pub(crate) use self::task::SiteTask;
+pub(crate) use self::background_task::SiteTask;

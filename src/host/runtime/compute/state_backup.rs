@@ -17,7 +17,7 @@ use super::host::EngineHost;
 use crate::audit::StoredLog;
 use crate::recover::state_file::State;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::SharedFiles;
 
@@ -131,11 +131,11 @@ impl BackgroundTask for StateBackupTask {
     const NAME: &'static str = "state_backup";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let due = self.due_datasets();
         match if due.is_empty() { Ok(()) } else { self.back_up(&due).await } {
-            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)),
-            Err(error) => TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}")),
+            Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)),
+            Err(error) => BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}")),
         }
     }
 }

@@ -14,7 +14,7 @@ use projections::plan::checks::card_of;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// A call ends by itself sooner, and another host waits no longer for an answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(29);
@@ -156,7 +156,7 @@ impl TestCallTask {
 impl BackgroundTask for TestCallTask {
     const NAME: &'static str = "test_calls";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let engines = &self.engines;
         let now = engines.host.clocks.now();
         self.tried.retain(|_, at| now.monotonic.saturating_sub(*at) < TEST_CALL_RETRY);
@@ -174,6 +174,6 @@ impl BackgroundTask for TestCallTask {
         }
         let pause = if calls.is_empty() { POLL_INTERVAL } else { Duration::ZERO };
         join_all(calls).await;
-        TaskOutcome::ok(Next::After(pause))
+        BackgroundTaskOutcome::ok(Next::After(pause))
     }
 }

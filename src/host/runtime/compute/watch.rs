@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// What the cluster's key is sealed for.
 const FENCE_KEY: &str = "fence key";
@@ -40,7 +40,7 @@ pub(crate) struct WatchTask {
 impl BackgroundTask for WatchTask {
     const NAME: &'static str = "vps_fencing";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if let Some(orders) = self.due_orders() {
             let problem = self.send(orders.clone()).await.err();
             self.sent = (orders, since_boot(), problem);
@@ -50,7 +50,7 @@ impl BackgroundTask for WatchTask {
         self.sent
             .2
             .clone()
-            .map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+            .map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

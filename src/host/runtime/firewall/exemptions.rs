@@ -15,7 +15,7 @@ use ipnet::IpNet;
 use crate::exemptions::hostnames::Names;
 use crate::exemptions::{self, ExemptNetworks};
 use crate::runtime::clocks::Clocks;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
@@ -108,7 +108,7 @@ pub(crate) struct ResolveNames {
 impl BackgroundTask for ResolveNames {
     const NAME: &'static str = "hostnames";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.exemptions.clocks.now().monotonic;
         let (names, due) = {
             let mut shared = self.exemptions.lock();
@@ -121,7 +121,7 @@ impl BackgroundTask for ResolveNames {
         }
         // A reload wakes the tasks as the log does.
         let next = Next::OnLogOrAfter(due - now);
-        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

@@ -9,7 +9,7 @@ use projections::alerts::{Changes, Tracker, findings, fits_an_event, is_orphan};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -30,7 +30,7 @@ impl BackgroundTask for AlertListTask {
     const NAME: &'static str = "alert_list";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (cluster, now) = (self.host.cluster(), self.host.clocks.now().wall);
         if self.tracker.0 != cluster.term {
             self.tracker = (cluster.term, Tracker::new(None, self.delay));
@@ -45,7 +45,7 @@ impl BackgroundTask for AlertListTask {
             changes
         };
         record(&self.host, changes).await;
-        TaskOutcome::ok(Next::After(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
 

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use super::monitor::has_come_live;
 use super::tolls::{self, TollWork};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::calls::{Step, RecordingSettings};
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -59,7 +59,7 @@ pub(crate) struct CallTask {
 impl BackgroundTask for CallTask {
     const NAME: &'static str = "calls";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.host.clocks.now().monotonic;
         if self.next_maintenance <= now {
             (self.next_maintenance, self.tidied, self.informed) = (now + MAINTENANCE_INTERVAL, None, BTreeSet::new());
@@ -111,7 +111,7 @@ impl BackgroundTask for CallTask {
             Next::After(STEP),
             self.tolls.problem().or(self.store_problem.clone()).or(self.audio_problem.clone()),
         );
-        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

@@ -12,7 +12,7 @@ use projections::decide::{Compute, VpsState};
 
 use super::reports::HealthReports;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The addresses take turns, so that a host sends about one frame a second at most.
@@ -33,7 +33,7 @@ impl ConflictTask {
 impl BackgroundTask for ConflictTask {
     const NAME: &'static str = "address_conflicts";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.shared.host.identity.host;
         let watched = watched_addresses(&self.shared.host.views().compute, this);
         lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
@@ -51,7 +51,7 @@ impl BackgroundTask for ConflictTask {
             foreign_machines.retain(|address, _| !addresses.contains(address));
             foreign_machines.extend(found);
         }
-        TaskOutcome::ok(Next::After(INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(INTERVAL))
     }
 }
 

@@ -9,7 +9,7 @@ mod files;
 mod copy_holders;
 mod messages;
 mod phones;
-pub(crate) mod task;
+pub(crate) mod background_task;
 
 pub(super) use self::exchange::Stores;
 pub(super) use self::messages::{FilesRequest, FilesResponse};

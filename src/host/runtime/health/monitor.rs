@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::escape_for_display;
-use api::ports::{HostHealth, ServerCondition, ServerHealth, TaskView};
+use api::ports::{HostHealth, ServerCondition, ServerHealth, BackgroundTaskView};
 use api_types::compute::{EndingCode, ServiceState, VpsEndings};
 use config::Config;
 use engine_protocol::{
@@ -42,7 +42,7 @@ use super::wake::Waking;
 use super::watch::{Phones, Watch};
 use super::{call_facts, mounts};
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two looks, while nothing starts and the servers' state in the log is the same.
@@ -135,7 +135,7 @@ impl BackgroundTask for ServiceMonitor {
     const NAME: &'static str = "service";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.shared.host);
         let (this, began) = (host.identity.host, host.clocks.now().monotonic);
         let (revision, has_engines, log_since) = {
@@ -145,7 +145,7 @@ impl BackgroundTask for ServiceMonitor {
             (compute.revision(), compute.host(this).is_some(), log_since)
         };
         if revision == self.last_poll.0 && began < self.last_poll.1 {
-            return TaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
         }
         self.follow_servers();
         let liveness = if has_engines { self.liveness().await } else { None };
@@ -157,7 +157,7 @@ impl BackgroundTask for ServiceMonitor {
         self.last_poll = (revision, began + interval);
         self.sensors.gaps.note_failing_checks(failing_checks(&poll.facts.servers));
         self.act_on(poll);
-        TaskOutcome::ok(Next::OnLogOrAfter(interval))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(interval))
     }
 }
 
@@ -198,7 +198,7 @@ impl ServiceMonitor {
     fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<VpsId, Timestamp>) -> PollOutcome {
         let (shared, host) = (Arc::clone(&self.shared), Arc::clone(&self.shared.host));
         let (cluster, now, mut poll) = (host.cluster(), host.clocks.now(), PollOutcome::default());
-        poll.facts.tasks = TaskView::failing(lock(&host.state.tasks).values());
+        poll.facts.background_tasks = BackgroundTaskView::failing(lock(&host.state.background_tasks).values());
         poll.facts.pools = liveness.map(|liveness| liveness.pools.clone());
         let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
         let compute = &blocks.views.compute;

@@ -14,7 +14,7 @@ use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
 
 use super::notifier::Notifier;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ pub(crate) struct DirectAlertTask {
 impl BackgroundTask for DirectAlertTask {
     const NAME: &'static str = "direct_alerts";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.notifier.host);
         let (cluster, now) = (host.cluster(), host.clocks.now().wall);
         // Before its first tick a host does not know whether there is a leader.
@@ -57,7 +57,7 @@ impl BackgroundTask for DirectAlertTask {
         self.save().await;
         self.error.take_if(|_| !self.alerts.outbox().has_waiting());
         let next = Next::After(POLL_INTERVAL);
-        self.error.clone().map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
+        self.error.clone().map_or(BackgroundTaskOutcome::ok(next), |error| BackgroundTaskOutcome::failed(next, error))
     }
 }
 

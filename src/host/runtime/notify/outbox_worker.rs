@@ -13,7 +13,7 @@ use log_format::ids::HostId;
 use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
 
 use super::notifier::Notifier;
-use crate::runtime::runner::{Next, TaskOutcome};
+use crate::runtime::runner::{Next, BackgroundTaskOutcome};
 
 /// How often the queue is polled, since retry delays and claims expire without a log entry.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,13 +36,13 @@ impl OutboxWorker {
 
     /// Sends the due messages if this host is the leader. Every host records the results of its own
     /// attempts.
-    pub(super) async fn run(&mut self) -> TaskOutcome {
+    pub(super) async fn run(&mut self) -> BackgroundTaskOutcome {
         let next = Next::OnLogOrAfter(POLL_INTERVAL);
         if let Err(error) = self.send_all().await {
-            return TaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
+            return BackgroundTaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
         }
         let error = self.notifier.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
-        error.map_or(TaskOutcome::ok(next), |error| TaskOutcome::failed(next, error))
+        error.map_or(BackgroundTaskOutcome::ok(next), |error| BackgroundTaskOutcome::failed(next, error))
     }
 
     /// Queues a message that no log event triggers, such as a daily summary. The leader validates

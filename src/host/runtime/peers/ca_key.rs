@@ -13,7 +13,7 @@ use node::{ClusterOverview, Trust};
 use super::authority::{KeyFile, newest};
 use super::bulk::WANTS_CA_KEY;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often to check the key: hosts cannot join while the leader lacks it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,24 +26,24 @@ pub(crate) struct CaKeyTask {
 impl BackgroundTask for CaKeyTask {
     const NAME: &'static str = "ca_key";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(POLL_INTERVAL);
         let trust = self.host.state.trust.borrow().clone();
         if self.ca_key.is_current(&trust) || self.host.views().hosts.is_witness(self.host.identity.host) {
-            return TaskOutcome::ok(next);
+            return BackgroundTaskOutcome::ok(next);
         }
         let overview = self.host.overview().clone();
         let mut problem = None;
         for host in overview.as_ref().map(hosts_to_ask).unwrap_or_default() {
             match self.fetch(host, &trust).await {
-                Ok(()) => return TaskOutcome::ok(next),
+                Ok(()) => return BackgroundTaskOutcome::ok(next),
                 Err(error) => {
                     tracing::debug!(%host, %error, "cannot fetch the authority's key yet");
                     problem = Some(format!("host {host}: {error:#}"));
                 }
             }
         }
-        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

@@ -22,7 +22,7 @@ use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
 use super::temporary_signer::TemporarySigner;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::state::Certificates;
 
 /// A certificate older than this is renewed. Two thirds of its life remain for retries.
@@ -57,14 +57,14 @@ pub(crate) struct CertificateTask {
 impl BackgroundTask for CertificateTask {
     const NAME: &'static str = "certificates";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.host.clocks.now().monotonic;
         let has_other_authorities = self.trust.has_changed().unwrap_or_default();
         let address = self.address_in_log();
         let has_moved = std::mem::replace(&mut self.address, address) != address
             && self.host.certificate.tls().is_ok_and(|tls| self.lacks_address(&tls));
         if now < self.next && !has_other_authorities && !has_moved {
-            return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         self.trust.mark_unchanged();
         let polled = match self.follow_the_log() {
@@ -84,7 +84,7 @@ impl BackgroundTask for CertificateTask {
         };
         self.next = self.host.clocks.now().monotonic + pause;
         let next = Next::OnLogOrAfter(pause);
-        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

@@ -13,7 +13,7 @@ use log_format::event::{FileDigest, SharedFile};
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 
 /// Request for a part of a file; the digest and the offset follow.
@@ -33,10 +33,10 @@ pub(crate) struct FileSyncTask {
 impl BackgroundTask for FileSyncTask {
     const NAME: &'static str = "file_sync";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (named, now) = (self.host.views().named_files(), self.host.clocks.now().monotonic);
         if named == self.known && now < self.next {
-            return TaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
         let mut problem = None;
         for (digest, size) in &named {
@@ -55,7 +55,7 @@ impl BackgroundTask for FileSyncTask {
         self.known = named;
         self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
-        problem.map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 
@@ -81,7 +81,7 @@ impl FileSyncTask {
                     let files = Arc::clone(&self.shared_files);
                     tokio::task::spawn_blocking(move || files.put(&bytes)).await??;
                     tracing::info!(digest = %file.digest, size = file.size, from = %host, "fetched a file that the log names");
-                    self.host.wake_tasks();
+                    self.host.wake_background_tasks();
                     return Ok(());
                 }
                 Err(error) => failed = error,

@@ -19,7 +19,7 @@ use super::rates::{Rates, Reading};
 use super::reports::MetricsReports;
 use super::ring::{Point, Values, number_at};
 use super::store::HOST;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The time between the two samples that follow a change of state.
@@ -48,7 +48,7 @@ pub(crate) struct SamplerTask {
 impl BackgroundTask for SamplerTask {
     const NAME: &'static str = "figures";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         self.follow_servers();
         let now = self.shared.host.clocks.now();
         let minute = number_at(now.wall, HistoryStep::Minute);
@@ -68,7 +68,7 @@ impl BackgroundTask for SamplerTask {
             self.store_host(minute).await;
         }
         let next = Next::OnLogOrAfter(self.time_to_next_sample());
-        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

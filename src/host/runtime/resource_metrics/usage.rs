@@ -24,7 +24,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::reports::MetricsReports;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file in the data directory.
@@ -68,7 +68,7 @@ impl BackgroundTask for UsageTask {
     const NAME: &'static str = "usage";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (now, (read_interval, save_interval)) = (self.shared.host.clocks.now().monotonic, self.pace());
         let is_due = |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
         if is_due(self.read_at, read_interval) {
@@ -81,7 +81,7 @@ impl BackgroundTask for UsageTask {
             self.shared.publish_usage(self.open_days());
         }
         let next = Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_interval).saturating_sub(now));
-        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

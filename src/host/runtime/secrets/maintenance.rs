@@ -14,7 +14,7 @@ use projections::decide::keys_of_urls;
 
 use super::store::{KeyStore, Stage};
 use super::vault::Vault;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the files are checked while the keys in use stay the same.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ pub(crate) struct SecretKeyTask {
 impl BackgroundTask for SecretKeyTask {
     const NAME: &'static str = "secret_keys";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let used = self.in_use();
         let spent = self.vault.host.views().mail.outbox.spent_keys().collect();
         if used != self.used || spent != self.spent || self.next <= self.now() {
@@ -52,7 +52,7 @@ impl BackgroundTask for SecretKeyTask {
             }
         }
         let next = Next::OnLogOrAfter(self.next.saturating_sub(self.now()));
-        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

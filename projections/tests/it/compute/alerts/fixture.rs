@@ -128,7 +128,7 @@ impl Fixture {
     }
 
     fn list(&self) -> Vec<Alert> {
-        let all = open(&self.cluster.world.views, &self.view, &self.facts.tasks, self.cluster.world.now);
+        let all = open(&self.cluster.world.views, &self.view, &self.facts.background_tasks, self.cluster.world.now);
         all.into_iter().filter(|alert| self.sees(alert)).collect()
     }
 

@@ -3,7 +3,7 @@
 use engine_protocol::{Connection, DamagedFile, PoolFault, PoolFlaw, PoolLiveness};
 use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, OfficesGone, Outcome};
-use projections::alerts::{FailingTask, ServerCondition};
+use projections::alerts::{FailingBackgroundTask, ServerCondition};
 
 use super::fixture::{filled, serving};
 use super::*;
@@ -32,9 +32,9 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::PoolUnscrubbed, |fixture| see_flaw(fixture, PoolFlaw::Unscrubbed("no room".to_owned())), repair),
     (AlertKind::PoolDamaged, see_damage, repair),
     (
-        AlertKind::TaskFailing,
-        |fixture| fixture.facts.tasks.push(FailingTask { name: "chapters", problem: "no room".to_owned() }),
-        |fixture| fixture.facts.tasks.clear(),
+        AlertKind::BackgroundTaskFailing,
+        |fixture| fixture.facts.background_tasks.push(FailingBackgroundTask { name: "chapters", problem: "no room".to_owned() }),
+        |fixture| fixture.facts.background_tasks.clear(),
     ),
     (AlertKind::ServerSilent, |fixture| fixture.server().condition = Some(ServerCondition::Silent), serve),
     (AlertKind::ServerPaused, |fixture| fixture.server().condition = Some(ServerCondition::Paused), serve),

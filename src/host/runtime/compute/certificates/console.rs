@@ -9,7 +9,7 @@ use log_format::event::CertificateIssued;
 use log_format::ids::SecretId;
 
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -24,8 +24,8 @@ impl BackgroundTask for ConsoleCertificateTask {
     const NAME: &'static str = "console_certificates";
     const PAUSE: Duration = Duration::from_millis(100);
 
-    async fn run_once(&mut self) -> TaskOutcome {
-        let mut outcome = TaskOutcome::ok(Next::OnLog);
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
+        let mut outcome = BackgroundTaskOutcome::ok(Next::OnLog);
         for issued in self.new_certificates() {
             let name = issued.names.concat();
             match self
@@ -36,7 +36,7 @@ impl BackgroundTask for ConsoleCertificateTask {
             {
                 Ok(()) => _ = self.shown.insert(name, issued.pem.key),
                 Err(error) => {
-                    outcome = TaskOutcome::failed(
+                    outcome = BackgroundTaskOutcome::failed(
                         Next::After(RETRY_AFTER),
                         format!("the console lacks its certificate for {name}: {error:#}"),
                     );

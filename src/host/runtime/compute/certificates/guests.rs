@@ -13,7 +13,7 @@ use projections::decide::{CertificateCommand, ComputeCommand};
 
 use super::{one_line, script};
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The exit code of `install.sh` for a server that has the files, but cannot be asked.
 const UNCHECKED: u8 = 90;
@@ -39,11 +39,11 @@ struct Due {
 impl BackgroundTask for GuestCertificateTask {
     const NAME: &'static str = "vps_certificates";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (due, next) =
             (self.due(), if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) });
         let (results, mut outcome) =
-            (join_all(due.iter().map(|own| self.install(own))).await, TaskOutcome::ok(next));
+            (join_all(due.iter().map(|own| self.install(own))).await, BackgroundTaskOutcome::ok(next));
         for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
             let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
             let (is_in_use, problem) =
@@ -61,7 +61,7 @@ impl BackgroundTask for GuestCertificateTask {
                     .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(seen)))
                     .await
                 {
-                    (outcome, pause) = (TaskOutcome::failed(next, problem.detail), PAUSES.0);
+                    (outcome, pause) = (BackgroundTaskOutcome::failed(next, problem.detail), PAUSES.0);
                 }
             }
             *at = self.engines.host.clocks.now().monotonic + pause;

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::challenges::{ChallengeTargets, Challenges};
 use super::{CERTIFICATE, one_line};
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The purpose for which the account's key is sealed.
 pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
@@ -40,7 +40,7 @@ impl BackgroundTask for CertificateOrderTask {
     const NAME: &'static str = "certificate_orders";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         // A new leader may not have applied its predecessor's last order yet.
         if self.due().is_some()
             && self.0.host.confirm().await.is_some()
@@ -48,9 +48,9 @@ impl BackgroundTask for CertificateOrderTask {
             && let Err(problem) =
                 self.0.submit_and_await(ComputeCommand::Certificate(self.attempt(due).await)).await
         {
-            return TaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
+            return BackgroundTaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
         }
-        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }
 

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::one_line;
 use super::orders::ACCOUNT_KEY;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
@@ -37,7 +37,7 @@ impl BackgroundTask for RevocationTask {
     const NAME: &'static str = "certificate_revocations";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
         let noting = self.note(now).await;
         if let Some((account, noted)) = self.due(now) {
@@ -54,13 +54,13 @@ impl BackgroundTask for RevocationTask {
         }
         if let Err(error) = noting {
             let problem = format!("cannot read a server's certificate: {error:#}");
-            return TaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
+            return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
         }
         let next = Next::OnLogOrAfter(POLL_INTERVAL);
         self.refused.take_if(|(until, _)| *until <= now);
         match self.failed.values().next().or(self.refused.as_ref()) {
-            Some((_, problem)) => TaskOutcome::failed(next, problem.clone()),
-            None => TaskOutcome::ok(next),
+            Some((_, problem)) => BackgroundTaskOutcome::failed(next, problem.clone()),
+            None => BackgroundTaskOutcome::ok(next),
         }
     }
 }

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The wait that an authority asks for counts within these bounds.
 const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
@@ -30,9 +30,9 @@ impl BackgroundTask for RenewalWindowTask {
     const NAME: &'static str = "certificate_windows";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let Some((settings, issued)) = self.due(now) else { return TaskOutcome::ok(Next::After(POLL_INTERVAL)) };
+        let Some((settings, issued)) = self.due(now) else { return BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL)) };
         let (authority, next) = (self.engines.authority(&settings), Next::After(Self::PAUSE));
         let window =
             async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
@@ -42,13 +42,13 @@ impl BackgroundTask for RenewalWindowTask {
         let window =
             window.inspect_err(|error| tracing::warn!("no renewal information: {error:#}")).ok().flatten();
         let Some(renew_at) = window.and_then(|window| issued.renewal_in(&window)) else {
-            return TaskOutcome::ok(next);
+            return BackgroundTaskOutcome::ok(next);
         };
         let CertificateIssued { server, names, serial, .. } = issued;
         let report = CertificateCommand::Rescheduled(RenewalRescheduled { server, names, serial, renew_at });
         match self.engines.submit_and_await(ComputeCommand::Certificate(report)).await {
-            Ok(_) => TaskOutcome::ok(next),
-            Err(problem) => TaskOutcome::failed(next, problem.detail),
+            Ok(_) => BackgroundTaskOutcome::ok(next),
+            Err(problem) => BackgroundTaskOutcome::failed(next, problem.detail),
         }
     }
 }

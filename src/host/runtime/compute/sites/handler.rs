@@ -25,7 +25,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::task::LISTS_INTERVAL;
+use super::background_task::LISTS_INTERVAL;
 use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
 use crate::runtime::compute::host::EngineHost;
 use crate::shared_files::SharedFiles;

@@ -8,7 +8,7 @@ use log_format::event::{Feature, Notifications, NotificationsSet};
 use projections::decide::{Calendar, Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Between two runs once nothing is left to do.
@@ -40,15 +40,15 @@ impl DefaultTimeZone {
 impl BackgroundTask for DefaultTimeZone {
     const NAME: &'static str = "time_zone";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let calendar = engines::host_time_zone().as_deref().and_then(Calendar::named);
         let zone = calendar.unwrap_or(Calendar::UTC).name();
         let command = if zone.ends_with(Calendar::UTC.name()) { None } else { self.command(zone) };
-        let Some((by, body)) = command else { return TaskOutcome::ok(Next::After(REST)) };
+        let Some((by, body)) = command else { return BackgroundTaskOutcome::ok(Next::After(REST)) };
         if self.may_write() {
             // The next run sees whether it holds.
             drop(self.host.submit(HOUSEKEEPING, by, body).await);
         }
-        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use log_format::ids::ChapterNumber;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::state::SharedState;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -20,7 +20,7 @@ pub(crate) struct LogMaintenance {
 impl BackgroundTask for LogMaintenance {
     const NAME: &'static str = "log_upkeep";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let state = &self.host.state;
         let troubles = state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
         let (text, next) = (Vec::from_iter(troubles.values().cloned()).join("; "), Next::After(POLL_INTERVAL));
@@ -28,7 +28,7 @@ impl BackgroundTask for LogMaintenance {
             Some(state.awaited_chapters.load(Ordering::Relaxed)).filter(|count| *count != 0).map(|count| {
                 format!("fetches {count} old chapters of the log, and cannot show their time until then")
             });
-        let outcome = if text.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, text) };
+        let outcome = if text.is_empty() { BackgroundTaskOutcome::ok(next) } else { BackgroundTaskOutcome::failed(next, text) };
         outcome.with_progress(progress)
     }
 }

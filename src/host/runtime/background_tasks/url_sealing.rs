@@ -9,7 +9,7 @@ use projections::decide::{Caller, CommandBody, HOUSEKEEPING, clear_url};
 use projections::url::shortened;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::secrets::vault::Vault;
 
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -23,12 +23,12 @@ impl BackgroundTask for UrlSealingTask {
     const NAME: &'static str = "url_sealing";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
-        let Some((feed, url)) = self.due() else { return TaskOutcome::ok(Next::OnLog) };
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
+        let Some((feed, url)) = self.due() else { return BackgroundTaskOutcome::ok(Next::OnLog) };
         match self.seal(feed, &url).await {
-            Ok(()) => TaskOutcome::ok(Next::OnLogOrAfter(RETRY_DELAY)),
+            Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(RETRY_DELAY)),
             Err(problem) => {
-                TaskOutcome::failed(Next::After(RETRY_DELAY), format!("cannot seal a URL: {problem}"))
+                BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("cannot seal a URL: {problem}"))
             }
         }
     }

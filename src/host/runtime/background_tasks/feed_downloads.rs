@@ -23,7 +23,7 @@ use projections::feeds::{Pages, provider};
 use projections::url::without_keys_of;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
@@ -79,7 +79,7 @@ impl BackgroundTask for FeedDownloadTask {
     const NAME: &'static str = "feed_downloads";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let term = self.host.overview().as_ref().map(|overview| overview.term);
         let leader_since = self.leader_since.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
         self.leader_since = Some(leader_since);
@@ -107,7 +107,7 @@ impl BackgroundTask for FeedDownloadTask {
             }
             self.tried.insert(name.clone(), tried);
         }
-        TaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(POLL_INTERVAL) })
+        BackgroundTaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(POLL_INTERVAL) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The background tasks of this host.
 
 use api_types::Time;
-use api_types::cluster::{RunsOn, Task, TaskActivity};
+use api_types::cluster::{RunsOn, BackgroundTaskStatus, BackgroundTaskActivity};
 use log_format::event::Privilege;
 use warp::reply::Response;
 
@@ -10,7 +10,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use crate::dto::page::List;
 use crate::error::ApiError;
-use crate::ports::{self, TaskView};
+use crate::ports::{self, BackgroundTaskView};
 
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/tasks", |call| Box::pin(list(call))).may(Privilege::HostRead)];
@@ -19,21 +19,21 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; the host's log has the problems of earlier runs";
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
-    let items: Vec<Task> = reads.tasks().into_iter().map(task).collect();
+    let items: Vec<BackgroundTaskStatus> = reads.background_tasks().into_iter().map(background_task).collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
-fn task(TaskView { name, runs_on, activity, runs, last_run, problem, progress }: TaskView) -> Task {
-    Task {
+fn background_task(BackgroundTaskView { name, runs_on, activity, runs, last_run, problem, progress }: BackgroundTaskView) -> BackgroundTaskStatus {
+    BackgroundTaskStatus {
         name: name.to_owned(),
         runs_on: match runs_on {
             ports::RunsOn::EveryHost => RunsOn::EveryHost,
             ports::RunsOn::LeaderOnly => RunsOn::Leader,
         },
         activity: match activity {
-            ports::TaskActivity::Runs => TaskActivity::Running,
-            ports::TaskActivity::Waits => TaskActivity::Waiting,
-            ports::TaskActivity::StandsBy => TaskActivity::Standby,
+            ports::BackgroundTaskActivity::Runs => BackgroundTaskActivity::Running,
+            ports::BackgroundTaskActivity::Waits => BackgroundTaskActivity::Waiting,
+            ports::BackgroundTaskActivity::StandsBy => BackgroundTaskActivity::Standby,
         },
         runs,
         last_run: last_run.map(Time::from),

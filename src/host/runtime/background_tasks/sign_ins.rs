@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::SignInReporter;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How soon other hosts list a new session.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -22,13 +22,13 @@ pub(crate) struct SignInTask {
 impl BackgroundTask for SignInTask {
     const NAME: &'static str = "sign_ins";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if let Err(error) = self.reporter.run_once(self.host.identity.host).await {
-            return TaskOutcome::failed(
+            return BackgroundTaskOutcome::failed(
                 Next::After(RETRY_AFTER),
                 format!("sign-ins are not in the log yet: {error}"),
             );
         }
-        TaskOutcome::ok(Next::After(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }

@@ -11,7 +11,7 @@ use sensors::Networks;
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often to count registrations by country.
 const COUNT_INTERVAL: Duration = Duration::from_secs(5);
@@ -59,7 +59,7 @@ impl BackgroundTask for CountryBlocks {
     const NAME: &'static str = "country_blocks";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (inputs, now) = (self.lookup.inputs(), self.lookup.host.clocks.now().monotonic);
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
         let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
@@ -68,7 +68,7 @@ impl BackgroundTask for CountryBlocks {
             let protection = inputs.protection.clone();
             let moved = tokio::task::spawn_blocking(move || firewall_handle.countries(lookup.networks(&protection)));
             if moved.await.is_err() {
-                return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
+                return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
         }
         let named = self.lookup.named_by_partitions();
@@ -79,7 +79,7 @@ impl BackgroundTask for CountryBlocks {
             let moved =
                 tokio::task::spawn_blocking(move || firewall_handle.partition_countries(lookup.networks_of(named)));
             if moved.await.is_err() {
-                return TaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
+                return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
             }
             self.of_partitions = wanted;
         }
@@ -89,7 +89,7 @@ impl BackgroundTask for CountryBlocks {
             let lookup = Arc::clone(&self.lookup);
             let _ = tokio::task::spawn_blocking(move || lookup.count()).await; // The next count replaces it.
         }
-        TaskOutcome::ok(next)
+        BackgroundTaskOutcome::ok(next)
     }
 }
 

@@ -12,7 +12,7 @@ use projections::feeds::{read, union};
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::state::LoadedFeed;
 use crate::shared_files::SharedFiles;
 
@@ -34,7 +34,7 @@ pub(crate) struct FeedTask {
 impl BackgroundTask for FeedTask {
     const NAME: &'static str = "feeds";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (wanted, quorum) = self.live();
         // Files arrive and expire without an entry in the log.
         let next = if self.host.views().feeds.iter().next().is_none() {
@@ -46,24 +46,24 @@ impl BackgroundTask for FeedTask {
         let files = Arc::clone(&self.files);
         let loaded = tokio::task::spawn_blocking(move || Self::load(&files, wanted, &held)).await;
         let Ok(loaded) = loaded else {
-            return TaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot read the feeds".to_owned());
+            return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot read the feeds".to_owned());
         };
         let feeds: Vec<_> = loaded.iter().map(|feed| (feed.name.clone(), feed.mode, feed.digest)).collect();
         let applied = Some((feeds, quorum));
         if self.applied == applied {
-            return TaskOutcome::ok(next);
+            return BackgroundTaskOutcome::ok(next);
         }
         *self.host.state.feeds.write().unwrap_or_else(PoisonError::into_inner) = loaded.clone();
         let (firewall, feeds) = (self.firewall.clone(), loaded.len());
         let blocked = tokio::task::spawn_blocking(move || apply(&loaded, quorum, &firewall)).await;
         let Ok(Blocked { v4, v6 }) = blocked else {
-            return TaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());
+            return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());
         };
         if self.applied.is_some() || 0 < feeds {
             tracing::info!(feeds, v4, v6, "blocklist feeds applied");
         }
         self.applied = applied;
-        TaskOutcome::ok(next)
+        BackgroundTaskOutcome::ok(next)
     }
 }
 

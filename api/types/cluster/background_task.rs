@@ -9,20 +9,20 @@ words! {
 }
 
 words! {
-    TaskActivity { Running = "running", Waiting = "waiting", Standby = "standby" }
+    BackgroundTaskActivity { Running = "running", Waiting = "waiting", Standby = "standby" }
 }
 
 /// A background task of this host.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-#[serde(default)]
-pub struct Task {
+#[serde(rename = "Task", default)]
+pub struct BackgroundTaskStatus {
     /// The task, for example webhook.
     pub name: String,
     /// Where the task runs.
     pub runs_on: RunsOn,
     /// standby: another host leads, and runs this task.
-    pub activity: TaskActivity,
+    pub activity: BackgroundTaskActivity,
     /// Finished runs since the host's start.
     pub runs: u64,
     /// When the last run ended. RFC 3339 in UTC.

@@ -16,7 +16,7 @@ use super::files::FileSelection;
 use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two looks, and the same while a server changes its host.
@@ -41,7 +41,7 @@ impl BackgroundTask for HandoverTask {
     const NAME: &'static str = "histories";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = Arc::clone(&self.stores.host);
         let (now, revision) = (host.clocks.now().monotonic, host.views().compute.revision());
         if revision != self.last_poll.0 || self.last_poll.1 <= now {
@@ -50,7 +50,7 @@ impl BackgroundTask for HandoverTask {
             self.last_poll = (revision, now + pause);
         }
         let next = Next::OnLogOrAfter(self.last_poll.1.saturating_sub(host.clocks.now().monotonic));
-        self.problem.clone().map_or(TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem))
+        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 

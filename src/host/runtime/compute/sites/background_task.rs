@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::wire::SiteRequest;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often a site is asked which servers it runs. So long a server may run on both sides once
 /// they can reach each other again.
@@ -103,7 +103,7 @@ impl BackgroundTask for SiteTask {
     const NAME: &'static str = "sites";
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let targets: Vec<(PairingId, String)> = {
             let compute = &self.engines.host.views().compute;
             let sites = compute.sites().map(|state| &state.site).filter(|site| site.policy().is_none());
@@ -116,6 +116,6 @@ impl BackgroundTask for SiteTask {
         reported.retain(|site, _| targets.iter().any(|(_, name)| name == site));
         let next = if targets.is_empty() { Next::OnLog } else { Next::After(STATUS_INTERVAL) };
         let problem = problems.into_iter().flatten().next();
-        problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
+        problem.map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem.detail))
     }
 }

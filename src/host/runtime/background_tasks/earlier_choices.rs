@@ -13,7 +13,7 @@ use tokio::task::spawn_blocking;
 
 use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -69,12 +69,12 @@ fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
 impl BackgroundTask for EarlierChoices {
     const NAME: &'static str = "earlier_choices";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if self.is_due()
             && let Err(error) = self.report().await
         {
-            return TaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
+            return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
         }
-        TaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(POLL_INTERVAL) })
+        BackgroundTaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(POLL_INTERVAL) })
     }
 }

@@ -7,7 +7,7 @@ use log_format::event::{HostVersionsReported, Text};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// Between two attempts, and two looks at a log that has the versions.
 const PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
@@ -21,7 +21,7 @@ impl BackgroundTask for VersionReporter {
     const NAME: &'static str = "versions";
     const PAUSE: std::time::Duration = PAUSE;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let [version, kernel] =
             [env!("CARGO_PKG_VERSION"), &self.kernel].map(|text| Text::new(text.as_bytes()));
         let (host, own) = (self.host.identity.host, (version, kernel));
@@ -31,11 +31,11 @@ impl BackgroundTask for VersionReporter {
                 && views.attack_context.versions(host, views.applied()) != Some(&own)
         };
         if !is_due {
-            return TaskOutcome::ok(Next::OnLog);
+            return BackgroundTaskOutcome::ok(Next::OnLog);
         }
         let body = CommandBody::ReportVersions(HostVersionsReported { host, version: own.0, kernel: own.1 });
         // A cluster that takes no entries has an alert of its own.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
-        TaskOutcome::ok(Next::After(PAUSE))
+        BackgroundTaskOutcome::ok(Next::After(PAUSE))
     }
 }

@@ -13,7 +13,7 @@ use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the engine service is asked for its capabilities.
 const CAPABILITY_QUERY_INTERVAL: Duration = Duration::from_secs(10);
@@ -67,7 +67,7 @@ pub(crate) struct CapabilityReportTask {
 impl BackgroundTask for CapabilityReportTask {
     const NAME: &'static str = "engine_survey";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let asked = since_boot();
         let mut surveyed = self.engines.refresh_capabilities().await;
         let was_slow = asked + ENGINE_QUERY_TIMEOUT <= since_boot();
@@ -87,12 +87,12 @@ impl BackgroundTask for CapabilityReportTask {
             surveyed = reported.and(Err("the engine service does not answer".to_owned()));
         }
         match surveyed {
-            Ok(answers) => TaskOutcome::ok(Next::After(if answers {
+            Ok(answers) => BackgroundTaskOutcome::ok(Next::After(if answers {
                 CAPABILITY_QUERY_INTERVAL
             } else {
                 CAPABILITY_RETRY_INTERVAL
             })),
-            Err(problem) => TaskOutcome::failed(Next::After(CAPABILITY_RETRY_INTERVAL), problem),
+            Err(problem) => BackgroundTaskOutcome::failed(Next::After(CAPABILITY_RETRY_INTERVAL), problem),
         }
     }
 }
@@ -104,14 +104,14 @@ pub(crate) struct LeaseTask(pub(crate) Arc<EngineHost>);
 impl BackgroundTask for LeaseTask {
     const NAME: &'static str = "vps_leases";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.0.local_host_id();
         let problem = self.0.reconcile(|reconciler, at, _| {
             let has_servers = at.compute.servers().any(|vps| vps.place.host == this);
             reconciler.leases.last_outcome().filter(|_| has_servers)?.clone().err()
         });
         let next = Next::After(LEASE_POLL_INTERVAL);
-        problem.map_or_else(|| TaskOutcome::ok(next), |problem| TaskOutcome::failed(next, problem.detail))
+        problem.map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem.detail))
     }
 }
 
@@ -130,28 +130,28 @@ impl BackgroundTask for ScheduleTask {
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
     const PAUSE: Duration = Duration::from_millis(5);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (now, second) = (self.engines.host.clocks.now(), Duration::from_secs(1));
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
             // Most entries of the log are about attacks, and need no look at the jobs.
             if compute.revision() == self.last_poll.0 && now.monotonic < self.last_poll.1 + second / 2 {
-                return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
+                return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }
             (compute.revision(), compute.may_be_due(now.wall))
         };
         self.last_poll = (revision, now.monotonic);
         if !may_be_due {
-            return TaskOutcome::ok(Next::OnLogOrAfter(second / 2));
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
         }
         let next = Next::OnLogOrAfter(second);
         if revision == self.asked.0 && now.monotonic < self.asked.1 + second {
-            return TaskOutcome::ok(next);
+            return BackgroundTaskOutcome::ok(next);
         }
         self.asked = (revision, now.monotonic);
         self.engines
             .report(Report::Due)
             .await
-            .map_or_else(|problem| TaskOutcome::failed(next, problem), |()| TaskOutcome::ok(next))
+            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
     }
 }

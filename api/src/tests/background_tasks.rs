@@ -5,7 +5,7 @@ use serde_json::json;
 use super::host::Host;
 
 #[tokio::test]
-async fn tasks_show_their_last_run() {
+async fn background_tasks_show_their_last_run() {
     let host = Host::start();
     let client = host.signed_in().await;
     let list = client.get("/api/v1/tasks").await.json();

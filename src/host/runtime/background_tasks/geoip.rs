@@ -21,7 +21,7 @@ use projections::host_status::GeoStatus;
 use sensors::{MAX_COUNTRIES_BYTES, Unsuitable};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
@@ -69,11 +69,11 @@ impl GeoIpTask {
 impl BackgroundTask for GeoIpTask {
     const NAME: &'static str = "geoip";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let wanted = self.chosen.wanted();
         if self.chosen.is_settled(wanted) {
             self.reminder = None;
-            return TaskOutcome::ok(Next::OnLog);
+            return BackgroundTaskOutcome::ok(Next::OnLog);
         }
         let now = self.chosen.host.clocks.now().monotonic;
         let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
@@ -89,7 +89,7 @@ impl BackgroundTask for GeoIpTask {
         }
         self.reminder.get_or_insert(now + REMIND_INTERVAL);
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
-        if problem.is_empty() { TaskOutcome::ok(next) } else { TaskOutcome::failed(next, problem) }
+        if problem.is_empty() { BackgroundTaskOutcome::ok(next) } else { BackgroundTaskOutcome::failed(next, problem) }
     }
 }
 
@@ -147,7 +147,7 @@ impl ChosenDatabase {
         let (digest, built_at) = (database.file.digest, database.countries.built_at());
         tracing::info!(%digest, %built_at, "GeoIP database loaded");
         self.geo.take(database);
-        self.host.wake_tasks();
+        self.host.wake_background_tasks();
     }
 }
 

@@ -7,7 +7,7 @@ use anyhow::Context;
 use projections::decide::{Caller, CommandBody};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::support::{self, Note};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -19,12 +19,12 @@ pub(crate) struct SupportNotes {
 impl BackgroundTask for SupportNotes {
     const NAME: &'static str = "support";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(POLL_INTERVAL);
         match self.submit().await {
-            Ok(()) => TaskOutcome::ok(next),
+            Ok(()) => BackgroundTaskOutcome::ok(next),
             Err(error) => {
-                TaskOutcome::failed(next, format!("remote support is not in the audit log yet: {error:#}"))
+                BackgroundTaskOutcome::failed(next, format!("remote support is not in the audit log yet: {error:#}"))
             }
         }
     }

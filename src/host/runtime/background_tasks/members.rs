@@ -9,7 +9,7 @@ use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::peers::paths::{POLL_INTERVAL, PathTracker};
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 pub(crate) struct MemberList {
@@ -22,11 +22,11 @@ pub(crate) struct MemberList {
 impl BackgroundTask for MemberList {
     const NAME: &'static str = "member_list";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::OnLogOrAfter(POLL_INTERVAL);
         match self.save_members().and(self.paths.poll()) {
-            Ok(()) => TaskOutcome::ok(next),
-            Err(error) => TaskOutcome::failed(next, format!("{error:#}")),
+            Ok(()) => BackgroundTaskOutcome::ok(next),
+            Err(error) => BackgroundTaskOutcome::failed(next, format!("{error:#}")),
         }
     }
 }

@@ -13,7 +13,7 @@ use sensors::{Policy, LocalNetworks};
 use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::partners::{POLL_INTERVAL, Partners};
 use crate::runtime::sensing::policy::{SensorServers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
@@ -73,7 +73,7 @@ impl BackgroundTask for SensorPolicy {
     const NAME: &'static str = "sensor_policy";
     const PAUSE: Duration = Duration::from_millis(200);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let never_block = networks(&self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner));
         let settings = {
             let views = self.host.views();
@@ -104,7 +104,7 @@ impl BackgroundTask for SensorPolicy {
         let followed = self.sensors.service.follow(&self.host);
         self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
         // Partners are read at most this often, so the last change may still wait.
-        TaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }
 

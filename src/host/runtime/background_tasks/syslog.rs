@@ -26,7 +26,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::runtime::audit_log::AuditReader;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file with the first entry that was not delivered.
@@ -54,11 +54,11 @@ pub(crate) struct Syslog {
 impl BackgroundTask for Syslog {
     const NAME: &'static str = "syslog";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         match self.send_batch().await {
             Ok(next) => {
                 self.pause = Duration::ZERO;
-                TaskOutcome::ok(next)
+                BackgroundTaskOutcome::ok(next)
             }
             Err(error) => {
                 let problem = format!("{error:#}");
@@ -66,7 +66,7 @@ impl BackgroundTask for Syslog {
                     tracing::warn!(error = problem, "audit records wait for the syslog server");
                 }
                 self.pause = (self.pause * 2).clamp(Self::PAUSE, LONGEST_PAUSE);
-                TaskOutcome::failed(Next::After(self.pause), problem)
+                BackgroundTaskOutcome::failed(Next::After(self.pause), problem)
             }
         }
     }

@@ -12,7 +12,7 @@ use log_format::event::HostRenumbered;
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before the same report is made again: another host may still have an address in it.
@@ -32,7 +32,7 @@ pub(crate) struct AddressReporter {
 impl BackgroundTask for AddressReporter {
     const NAME: &'static str = "addresses";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (next, now) = (Next::After(POLL_INTERVAL), self.host.clocks.now().monotonic);
         // The task `member_list` tells of a machine whose addresses cannot be listed.
         let report = self.present().ok().and_then(|present| self.report(&present, now));
@@ -44,7 +44,7 @@ impl BackgroundTask for AddressReporter {
             self.sent =
                 self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await.ok().map(|_| (report, now));
         }
-        TaskOutcome::ok(next)
+        BackgroundTaskOutcome::ok(next)
     }
 }
 

@@ -17,7 +17,7 @@ use projections::decide::Times;
 use projections::host_status::Danger;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::coverage::silence_warning;
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -47,7 +47,7 @@ pub(crate) struct AlertTask {
 impl BackgroundTask for AlertTask {
     const NAME: &'static str = "alerts";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let (this, cluster) = (self.host.identity.host, self.host.cluster());
         let own = [
             (AlertKind::Clock, self.clock()),
@@ -67,7 +67,7 @@ impl BackgroundTask for AlertTask {
         let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
         self.host.state.dangers.send_replace(noticed);
-        TaskOutcome::ok(Next::After(POLL_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
 

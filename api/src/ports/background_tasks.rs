@@ -1,7 +1,7 @@
 //! Background tasks of a host, as monitoring sees them.
 
 use log_format::time::Timestamp;
-use projections::alerts::FailingTask;
+use projections::alerts::FailingBackgroundTask;
 
 /// Where a background task runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub enum RunsOn {
 
 /// What a background task does at the moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TaskActivity {
+pub enum BackgroundTaskActivity {
     /// It works.
     Runs,
     /// It waits for the log to advance or for its next time.
@@ -25,13 +25,13 @@ pub enum TaskActivity {
 
 /// How a background task of a host is doing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TaskView {
+pub struct BackgroundTaskView {
     /// Its name.
     pub name: &'static str,
     /// Where it runs.
     pub runs_on: RunsOn,
     /// What it does now.
-    pub activity: TaskActivity,
+    pub activity: BackgroundTaskActivity,
     /// How often it ran since the host's start.
     pub runs: u64,
     /// When the last run ended.
@@ -42,26 +42,26 @@ pub struct TaskView {
     pub progress: Option<String>,
 }
 
-impl TaskView {
+impl BackgroundTaskView {
     /// A task that has not run yet.
     pub fn new(name: &'static str, runs_on: RunsOn) -> Self {
-        let activity = TaskActivity::Waits;
+        let activity = BackgroundTaskActivity::Waits;
         Self { name, runs_on, activity, runs: 0, last_run: None, problem: None, progress: None }
     }
 
     /// A run ended at this time.
     pub fn end_run(&mut self, at: Timestamp, problem: Option<String>) {
-        self.activity = TaskActivity::Waits;
+        self.activity = BackgroundTaskActivity::Waits;
         self.runs = self.runs.saturating_add(1);
         self.last_run = Some(at);
         self.problem = problem;
     }
 }
 
-impl TaskView {
+impl BackgroundTaskView {
     /// Those of these tasks that fail, as the alerts need them.
-    pub fn failing<'a>(tasks: impl IntoIterator<Item = &'a Self>) -> Vec<FailingTask> {
-        let failing = |task: &Self| Some(FailingTask { name: task.name, problem: task.problem.clone()? });
-        tasks.into_iter().filter_map(failing).collect()
+    pub fn failing<'a>(background_tasks: impl IntoIterator<Item = &'a Self>) -> Vec<FailingBackgroundTask> {
+        let failing = |task: &Self| Some(FailingBackgroundTask { name: task.name, problem: task.problem.clone()? });
+        background_tasks.into_iter().filter_map(failing).collect()
     }
 }

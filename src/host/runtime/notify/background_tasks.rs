@@ -8,7 +8,7 @@ use projections::decide::Channel;
 
 use super::notifier::Notifier;
 use super::outbox_worker::OutboxWorker;
-use crate::runtime::runner::{BackgroundTask, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome};
 
 /// How often to check for due summaries and expiring tokens. Each check reads all tokens.
 const DUE_MAIL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -31,7 +31,7 @@ impl BackgroundTask for MailTask {
     const NAME: &'static str = "mail";
     const PAUSE: Duration = Duration::from_millis(250);
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let host = &self.worker.notifier.host;
         let now = host.clocks.now().monotonic;
         if host.is_leader() && self.next_poll <= now && host.views().mail.server.is_some() {
@@ -61,7 +61,7 @@ pub(crate) struct WebhookTask {
 impl BackgroundTask for WebhookTask {
     const NAME: &'static str = "webhook";
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         self.worker.run().await
     }
 }

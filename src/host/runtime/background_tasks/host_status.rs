@@ -18,7 +18,7 @@ use crate::runtime::firewall::exemptions::Exemptions;
 use crate::runtime::firewall::status::{FirewallStatus, Report};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, TaskOutcome};
+use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor;
 use crate::runtime::storage::disk_space::Space;
 
@@ -45,15 +45,15 @@ impl BackgroundTask for StatusReporter {
     const NAME: &'static str = "host_status";
     const PAUSE: Duration = REPORT_INTERVAL;
 
-    async fn run_once(&mut self) -> TaskOutcome {
+    async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
         let exemptions = self.exemptions.now(self.signed_in.now());
         let is_new = *self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner) != exemptions;
         if is_new && self.firewall_handle.set_exemptions(networks(&exemptions)) {
             *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions;
-            self.host.wake_tasks();
+            self.host.wake_background_tasks();
         }
-        TaskOutcome::ok(Next::After(REPORT_INTERVAL))
+        BackgroundTaskOutcome::ok(Next::After(REPORT_INTERVAL))
     }
 }
 
